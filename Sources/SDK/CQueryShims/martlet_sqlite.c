@@ -1,6 +1,7 @@
 #include "martlet_sqlite.h"
 
 #include <pthread.h>
+#include <string.h>
 
 int martlet_sqlite_restrict(sqlite3 *db) {
     static const struct {
@@ -15,7 +16,52 @@ int martlet_sqlite_restrict(sqlite3 *db) {
         int code = sqlite3_db_config(db, settings[i].option, settings[i].value, (int *)NULL);
         if (code != SQLITE_OK) return code;
     }
+    // These versions' Bloom filters hash a text's length, so a join would miss equal times in different
+    // formats. The mask is their SQLITE_BloomFilter.
+    if (sqlite3_libversion_number() < 3042000) {
+        sqlite3_test_control(SQLITE_TESTCTRL_OPTIMIZATIONS, db, 0x00080000);
+    }
     return sqlite3_drop_modules(db, NULL);
+}
+
+static bool is_digit(char byte) { return byte >= '0' && byte <= '9'; }
+
+static bool may_be_time(const char *text, int count) {
+    if (count < 2 || !is_digit(text[0])) return false;
+    return count == 2 || text[2] == ':' || (count > 4 && text[4] == '-') ||
+           (count > 8 && (text[8] == 'T' || text[8] == 't'));
+}
+
+// Whether the text may have an offset from UTC, or the hour 24, which change its earlier fields.
+static bool may_carry(const char *text, int count) {
+    if (count > 12 && text[11] == '2' && text[12] == '4') return true;
+    for (int i = 11; i < count && i < 64; i++) {
+        if (text[i] == '+' || text[i] == '-') return true;
+    }
+    return count > 64;
+}
+
+bool martlet_compare_plainly(const void *left, int left_count, const void *right, int right_count,
+                             int *order) {
+    static const char shape[] = "0000-00-00 00:00:00.000000000";
+    const char *a = left, *b = right;
+    int shared = left_count < right_count ? left_count : right_count;
+    *order = shared > 0 ? memcmp(a, b, (size_t)shared) : 0;
+    if (*order == 0) *order = left_count - right_count;
+    if (*order == 0 || (!may_be_time(a, left_count) && !may_be_time(b, right_count))) return true;
+    if (shared < 10 || a[4] != '-' || b[4] != '-') return false;
+    if (may_carry(a, left_count) || may_carry(b, right_count)) return false;
+    for (int i = 0; i < shared && shape[i]; i++) {
+        if (shape[i] == '0') {
+            if (!is_digit(a[i]) || !is_digit(b[i])) return false;
+            *order = a[i] - b[i];
+            if (*order != 0) return true;
+        } else if ((a[i] != shape[i] && (i != 10 || a[i] != 'T')) ||
+                   (b[i] != shape[i] && (i != 10 || b[i] != 'T'))) {
+            return false;
+        }
+    }
+    return false;
 }
 
 // SQLite's own heap limit is one for the process, with which one tenant's query could make another's

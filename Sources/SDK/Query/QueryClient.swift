@@ -100,7 +100,11 @@ private struct ClientSource: QuerySource, Sendable {
     }
 
     func decoder(ofSchema id: Int32) async throws -> SchemaDecoder? {
-        try await schemas?.schema(id: id)?.queryDecoder
+        do {
+            return try await schemas?.schema(id: id)?.queryDecoder
+        } catch let error as MartletError where error.meansNoRegistry {
+            return nil
+        }
     }
 
     private static func missing(_ subject: String) -> QueryError {

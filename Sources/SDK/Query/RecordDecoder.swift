@@ -134,6 +134,18 @@ package final class RecordDecoder: Sendable {
     }
 }
 
+extension MartletError {
+    /// Whether the node has answered that it serves no registry to anyone.
+    package var meansNoRegistry: Bool {
+        switch cause as? ServiceFailure {
+        case .notServed(_, let status): status == 404
+        // Only the text of `Authenticator.disabledMessage` tells this from a denial by the ACLs.
+        case .rejected(_, _, let message): message.hasPrefix("the admin API needs a login, but")
+        default: false
+        }
+    }
+}
+
 extension SchemaFormat {
     fileprivate init(_ format: SchemaDefinition.Format) {
         switch format {

@@ -155,6 +155,8 @@ def test_expressions_of_times_compare_correctly_or_fail(account, query):
     for true in (
         "max(w.time) = '2026-01-01 12:00:00' FROM w",
         "date(time) >= datetime('2026-01-01') FROM w",
+        "date(time) >= '2026-01-01T00:00:00Z' FROM w",
+        "datetime(time) > value ->> 'at' AND date(time) < value ->> 'at' FROM w",
         "max(time(time)) = '12:00:00' FROM w",
         "value ->> 'ms' < timestamp AND timestamp > unixepoch('2026-01-01') * 1000 FROM w",
         "timestamp > '2026-01-01' FROM (SELECT time timestamp FROM w)",
@@ -180,9 +182,6 @@ def test_expressions_of_times_compare_correctly_or_fail(account, query):
         "timestamp > datetime('now', '-1 hour')",
         "'2025-01' <= max(w.timestamp)",
         "(timestamp) NOT BETWEEN '2025-01-01' AND '2027-01-01'",
-        "date(time) >= '2026-01-01T00:00:00Z'",
-        "datetime(time) > value ->> 'at'",
-        "date(time) > value ->> 'at'",
         "timestamp > value ->> 'at'",
         "max(time) > value ->> 'ms'",
         "max(time) > unixepoch() - 60",
@@ -211,8 +210,7 @@ def test_expressions_of_times_compare_correctly_or_fail(account, query):
         with pytest.raises(APIError, match="is compared with"):
             pytest.fail(f"{mixed}: {query(f'SELECT {mixed} FROM w')}")
     unused = "".join(f", c{n + 1} AS (SELECT *, * FROM c{n})" for n in range(60))
-    with pytest.raises(APIError, match="too many columns"):
-        query(f"WITH c0 AS (SELECT 1){unused} SELECT time FROM w")
+    assert query(f"WITH c0 AS (SELECT 1){unused} SELECT count(time) FROM w")["rows"] == [[1]]
 
 
 def test_damaged_paths_and_statements_get_a_result_or_an_error(account):

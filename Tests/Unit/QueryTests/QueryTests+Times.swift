@@ -4,6 +4,36 @@ import Testing
 @testable import MartletQuery
 
 extension QueryTests {
+    @Test func timesAreOrderedAsInstantsAmongOtherTexts() {
+        let ascending: [[ByteSlice]] = [
+            ["2024-02"], ["2024-02-29 23:30", "2024-03-01T00:30+01", "20240229T233000Z"],
+            ["2024-02-30"], ["2024-07-31 23:00", "2024-08-01T01:00+02:00"],
+            ["2025-01-01", "2024-12-31 24:00", "2024-12-31T18:30:00-0530"],
+            ["2025-01-01T00:00:00.000000001Z"], ["2025-01-01T08:00Z.log"], ["2025-01-01T09"], ["3"],
+        ]
+        let ranked = ascending.enumerated().flatMap { rank, texts in texts.map { (rank, $0) } }
+        for (rank, text) in ranked {
+            for (otherRank, other) in ranked {
+                #expect(TimeCollation.compare(text, other).signum() == (rank - otherRank).signum())
+            }
+        }
+    }
+
+    @Test func digitsThatMeetATimestampAreANumberAndKeepTheirOutput() async throws {
+        cluster.logs["t"] = [[.init(value: #"{"ms":"900"}"#, timestamp: 2_000)]]
+        let sql = """
+            SELECT value ->> 'ms', strftime('%s', time) FROM t WHERE timestamp - 5 > value ->> 'ms'
+            AND timestamp / 100 > strftime('%s', time) AND +timestamp > '1000' AND +timestamp > ?
+            """
+        let rows = try await cluster.run(Query(sql, parameters: ["1500"])).rows
+        #expect(rows == [["900", "2"]])
+    }
+
+    @Test func keysKeepTheOrderOfTheirBytes() async throws {
+        cluster.keys = ["2026-03-02": "a", "2026-03-02T00:00Z": "b"]
+        #expect(try await cluster.rows("SELECT sum(key = '2026-03-02') FROM keys") == [[1]])
+    }
+
     @Test func aUnionMayUseAnOuterAggregate() async throws {
         cluster.addNumbers(count: 1)
         let sql = """

@@ -46,6 +46,9 @@ final class CommandQuerySource: QuerySource {
     private var keyspaces: [String?: CoordinationClient] = [:]
     private var lastKeyspace: String?
 
+    /// Nil until the registry's port has answered.
+    private var hasRegistry: Bool?
+
     private init(_ options: QueryConnectionOptions) { self.options = options }
 
     /// Runs `body` with a source, converting client errors to messages and exit codes.
@@ -94,13 +97,28 @@ final class CommandQuerySource: QuerySource {
     }
 
     func decoder(ofSchema id: Int32) async throws -> SchemaDecoder? {
-        guard let connection = kafka?.connection else { return nil }
+        guard let connection = kafka?.connection, hasRegistry != false else { return nil }
+        var isUnreachable = false
         do {
             return try await options.schemas.withDecoder(options.shared, beside: connection) {
-                try await $0.schema(id: id)?.queryDecoder
+                schemas in
+                do {
+                    let schema = try await schemas.schema(id: id)
+                    hasRegistry = true
+                    return schema?.queryDecoder
+                } catch let error as MartletError where hasRegistry == nil {
+                    isUnreachable = error.serverCode == nil
+                    guard error.meansNoRegistry else { throw error }
+                    hasRegistry = false
+                    return nil
+                }
             }
         } catch var failure as CommandFailure {
             failure.error.fix += "; or select raw_key and raw_value, which need no schema"
+            // By default, a node's HTTP port is open only to its own machine.
+            if isUnreachable, options.schemas.registry.isEmpty {
+                throw RegistryUnreachable(failure)
+            }
             throw failure
         }
     }

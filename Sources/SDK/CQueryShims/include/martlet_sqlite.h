@@ -24,6 +24,11 @@ typedef struct {
 // Turns off extensions, double-quoted strings and all table modules.
 int martlet_sqlite_restrict(sqlite3 *_Nonnull db);
 
+// The fast path of the collations for times. It orders texts that are identical, that are no times, or
+// that are times in UTC with a differing digit, and returns false for others.
+bool martlet_compare_plainly(const void *_Nullable left, int left_count,
+                             const void *_Nullable right, int right_count, int *_Nonnull order);
+
 // Limits the memory that SQLite allocates on the calling thread, which must not have a connection yet.
 // Returns false if the process has used SQLite before, because its allocator is then fixed.
 bool martlet_sqlite_limit_thread_memory(size_t bytes);

@@ -6,12 +6,14 @@ struct Execution {
 
     private let session: QuerySession
     private let database: Database
+    private let dateFunctions: DateFunctions
 
     static func run(_ query: Query, _ channel: QueryChannel) throws -> QueryStatistics {
         let session = QuerySession(query, channel)
         do {
             try Execution(session).run()
         } catch is QuerySession.Stopped {
+            try session.times.verify()
             return session.statistics
         } catch let error as SQLiteError {
             throw explain(error, as: .invalidQuery, session)
@@ -24,45 +26,65 @@ struct Execution {
         database = try Sandbox.open(limits: session.query.limits, session.channel)
         try JSONFunctions.install(in: database, session)
         try TimeCollation.install(in: database)
+        dateFunctions = try DateFunctions(in: database, session.times, session.query.limits)
         try TableModule.register(TopicTable(name: nil, session), as: "topic", in: database)
         try TableModule.register(KeyTable(isNamed: true, session), as: "keyspace", in: database)
         try TableModule.register(KeyTable(isNamed: false, session), as: "keys", in: database)
     }
 
     private func run() throws {
-        var statement = try prepare()
+        let original = try prepare()
         // A column without an alias is named by its SQL text, which the collations would change.
-        session.columns = statement.columnNames
-        if !database.readColumns.isDisjoint(with: ["time", "timestamp"]),
-            case let sql = try TimeCollation.applied(to: session.query, nestsSubqueries: true),
-            sql.utf8.count > session.query.sql.utf8.count
-        {
-            database.limit(SQLITE_LIMIT_SQL_LENGTH, to: .max)
-            do {
-                statement = try Statement(sql, in: database) ?? statement
-            } catch is SQLiteError {
-                // A subquery that uses an outer aggregate cannot be nested in another.
-                let flat = try TimeCollation.applied(to: session.query, nestsSubqueries: false)
-                statement = try Statement(flat, in: database) ?? statement
-            }
-        }
+        session.columns = original.columnNames
         let parameters = session.query.parameters
-        guard statement.parameterCount == parameters.count else {
+        guard original.parameterCount == parameters.count else {
             throw QueryError(
                 .invalidQuery,
-                "the statement has \(statement.parameterCount) parameters, but \(parameters.count) "
+                "the statement has \(original.parameterCount) parameters, but \(parameters.count) "
                     + "values were given",
                 hint: "put JSON paths in single quotes, such as '$.name'"
             )
         }
-        try statement.bind(parameters.map(\.sqlValue))
+        let values = parameters.map(\.sqlValue)
+        let statement = try prepareForTimes(values) ?? original
+        try statement.bind(values.map { session.times.convert($0, from: .constant($0)) })
         do {
             let rowBytesMax = session.query.limits?.valueBytesMax ?? .max
-            while let row = try statement.next(bytesMax: rowBytesMax) { try session.emit(row) }
+            while let row = try statement.next(bytesMax: rowBytesMax) {
+                try session.emit(session.times.restored(row))
+            }
         } catch let error as SQLiteError {
             throw Self.explain(error, as: .failed, session)
         }
+        try session.times.verify()
         try session.flush(evenIfEmpty: session.statistics.rows == 0)
+    }
+
+    /// Checks the statement's uses of times, and prepares it with their collation, unless SQLite rejects that.
+    private func prepareForTimes(_ parameters: [SQLValue]) throws -> Statement? {
+        database.limit(SQLITE_LIMIT_SQL_LENGTH, to: .max)
+        let marks = try TimeMarks(session.query.sql)
+        if !marks.isExplain {
+            let flow = ValueFlow(
+                try Program(of: marks.unmarked, in: database),
+                parameters,
+                database
+            )
+            try session.times.start(flow.uses, hasBranches: marks.hasBranches)
+            dateFunctions.adapt(to: flow)
+        }
+        let hasTimeParameter = parameters.contains { TimeKind($0) == .time }
+        // A mark renames a subquery's column that has no alias, to which the statement may refer.
+        for marksData in [true, false] {
+            let sql = marks.sql(marksData: marksData, marksParameters: hasTimeParameter) {
+                session.times.convert($0, from: .constant($0))
+            }
+            if case .success(let statement) = Result(catching: { try Statement(sql, in: database) })
+            {
+                return statement
+            }
+        }
+        return nil
     }
 
     /// Prepares the statement, and adds a table for each topic that SQLite reports as missing.
@@ -127,16 +149,24 @@ struct Execution {
         default: break
         }
         if message.hasSuffix("may not be modified") { return notASelect }
-        return QueryError(code, message, hint: hint(for: message))
+        return QueryError(code, message, hint: hint(for: message, in: session.query.sql))
     }
 
-    private static func hint(for message: String) -> String? {
+    private static func hint(for message: String, in sql: String) -> String? {
         if message.hasPrefix("no such column") {
             return "put text in single quotes, and read a JSON field with: value ->> 'name'"
         }
         if message.hasPrefix("near \"-\"") || message.hasPrefix("near \".\"") {
             return TopicResolver.quotingHint
         }
-        return nil
+        let isOtherDialect = ["near ", "no such function", "unrecognized token"].contains {
+            message.hasPrefix($0)
+        }
+        let sql = sql.lowercased()
+        let mentionsTime = ["date", "time", "now(", "year", "month", "day", "hour", "epoch"]
+            .contains {
+                sql.firstRange(of: $0) != nil
+            }
+        return isOtherDialect && mentionsTime ? QueryError.timeSyntaxHint : nil
     }
 }

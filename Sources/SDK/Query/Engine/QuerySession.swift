@@ -11,6 +11,7 @@ final class QuerySession {
 
     let query: Query
     let channel: QueryChannel
+    let times = TimeChecks()
     var statistics = QueryStatistics()
 
     /// Where the last value came from, which tells the user near which row a query failed.
@@ -20,6 +21,7 @@ final class QuerySession {
     private var revisions: [String?: Int64] = [:]
     private var decoders: [Int32: SchemaDecoder?] = [:]
     private var decoderBytes = 0
+    private var registryFailure: (any Error)?
     private var heldBytes = 0
 
     var columns: [String] = []
@@ -86,11 +88,21 @@ final class QuerySession {
         return page
     }
 
-    func decoder(ofSchema id: Int32) throws -> SchemaDecoder? {
+    func decoder(ofSchema id: Int32, isKey: Bool) throws -> SchemaDecoder? {
         if let known = decoders[id] { return known }
+        if let registryFailure {
+            guard isKey else { throw registryFailure }
+            return nil
+        }
         let isTooLarge = query.limits != nil && decoderBytes > Limits.schemaBytesMax
         if isTooLarge || decoders.count >= Limits.schemasMax { (decoders, decoderBytes) = ([:], 0) }
-        let decoder = try call { .decoder(schemaID: id, $0) }
+        let decoder: SchemaDecoder?
+        do {
+            decoder = try call { .decoder(schemaID: id, $0) }
+        } catch let error as RegistryUnreachable {
+            registryFailure = error.cause
+            return try self.decoder(ofSchema: id, isKey: isKey)
+        }
         decoders[id] = .some(decoder)
         decoderBytes += decoder?.memoryBytes ?? 0
         return decoder

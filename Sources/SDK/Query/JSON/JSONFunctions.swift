@@ -78,9 +78,11 @@ final class JSONFunctions {
             .integer(try arguments[0].text.flatMap(parse) == nil ? 0 : 1)
         }
         try define("->", 2) { try JSONPath.find($1[0].value, in: $0.root).map($0.json) }
-        try define("->>", 2) { document, further in
-            try JSONPath.find(further[0].value, in: document.root)
-                .map { SQLResult(value: try document.value($0).value) }
+        try define("->>", 2) { [session] document, further in
+            let path = further[0].value
+            return try JSONPath.find(path, in: document.root).map {
+                SQLResult(value: session.times.read(try document.value($0).value, at: path))
+            }
         }
         try define("json_type", 1, 2) { document, further in
             try Self.find(further.first, in: document).map { SQLResult(value: .text($0.typeName)) }
@@ -94,6 +96,14 @@ final class JSONFunctions {
     private func defineWriters(_ prefix: String) throws {
         try define(prefix, 1) { document, _ in try document.json(document.root) }
         try define(prefix + "_extract", -1) { [self] in try extract($1, from: $0) }
+        try define(prefix + "_extract", 2) { [self] document, paths in
+            try extract(paths, from: document).map {
+                SQLResult(
+                    value: session.times.read($0.value, at: paths[0].value),
+                    isJSON: $0.isJSON
+                )
+            }
+        }
         try define(prefix + "_remove", -1) { [self] document, paths in
             var root: JSONValue? = document.root
             for path in paths {

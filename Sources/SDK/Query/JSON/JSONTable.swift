@@ -8,7 +8,11 @@ final class JSONTable: VirtualTable {
     }
 
     let columns = Column.allCases.map {
-        ColumnDefinition(name: "\($0)", type: "", isHidden: [.json, .root, .rowid].contains($0))
+        ColumnDefinition(
+            name: "\($0)",
+            type: $0 == .value || $0 == .atom ? "COLLATE \(TimeCollation.name)" : "",
+            isHidden: [.json, .root, .rowid].contains($0)
+        )
     }
     let sortColumns = [Column.id.rawValue]
     let argumentCount = 2

@@ -14,8 +14,8 @@ final class Database {
     /// The error of a callback, of which SQLite passes on only that there was one.
     var callbackError: (any Error)?
 
-    /// The names of the tables' columns that the prepared statements use.
-    private(set) var readColumns: Set<String> = []
+    /// The connected virtual tables, by the address of their `sqlite3_vtab`.
+    var tables: [UInt: any VirtualTable] = [:]
 
     private var isDeclaringTable = false
 
@@ -72,7 +72,6 @@ final class Database {
         limit(SQLITE_LIMIT_ATTACHED, to: 0)
         let isAllowed = Callback<(action: Int32, names: [String]), Bool> { [unowned self] request in
             let (action, names) = request
-            if action == SQLITE_READ { readColumns.insert(names[1]) }
             return switch action {
             case _ where isDeclaringTable: true
             case SQLITE_SELECT, SQLITE_READ, SQLITE_RECURSIVE: true
@@ -96,6 +95,11 @@ final class Database {
         isDeclaringTable = true
         defer { isDeclaringTable = false }
         return sqlite3_declare_vtab(handle, sql)
+    }
+
+    /// Finds a virtual table by its name in the bytecode, which is `vtab:` and its address.
+    func table(listedAs name: ByteSlice) -> (any VirtualTable)? {
+        UInt(name.text.dropFirst("vtab:".count), radix: 16).flatMap { tables[$0] }
     }
 
     /// Interrupts a running statement once `check` throws.
@@ -133,26 +137,22 @@ final class Database {
         }
     }
 
-    /// Defines an order of texts; an error of `compare` ends the statement before its next row.
-    func defineCollation(
+    /// Defines an order of texts; `compare` gets only those that `martlet_compare_plainly` cannot order.
+    func defineTimeCollation(
         _ name: String,
-        _ compare: @escaping (ByteSlice, ByteSlice) throws -> Int
+        _ compare: @escaping (ByteSlice, ByteSlice) -> Int
     ) throws {
         typealias Comparison = Callback<(ByteSlice, ByteSlice), Int32>
-        let callback = Comparison { [unowned self] left, right in
-            var order = 0
-            if resultCode(of: { order = try compare(left, right) }) != SQLITE_OK {
-                sqlite3_interrupt(handle)
-            }
-            return Int32(order.signum())
-        }
+        let callback = Comparison { Int32(compare($0.0, $0.1).signum()) }
         let code = sqlite3_create_collation(handle, name, SQLITE_UTF8, context(for: callback)) {
             context,
             leftCount,
             left,
             rightCount,
             right in
-            Comparison.at(context).call(
+            var order: Int32 = 0
+            if martlet_compare_plainly(left, leftCount, right, rightCount, &order) { return order }
+            return Comparison.at(context).call(
                 (ByteSlice(left, count: leftCount), ByteSlice(right, count: rightCount))
             )
         }

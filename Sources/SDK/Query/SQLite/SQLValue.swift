@@ -2,7 +2,7 @@ internal import MartletBytes
 internal import MartletCQueryShims
 
 /// A value that passes between SQLite and the tables; unlike a `QueryValue`, its text may be any bytes.
-enum SQLValue: Equatable {
+enum SQLValue: Hashable {
     case null
     case integer(Int64)
     case real(Double)

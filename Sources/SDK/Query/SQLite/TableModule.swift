@@ -58,13 +58,14 @@ final class TableModule {
         for index in 0..<Int(request.nConstraint) {
             let offered = request.aConstraint[index]
             guard let comparison = Self.operators[Int32(offered.op)] else { continue }
-            let constraint = Constraint(column: Int(offered.iColumn), comparison: comparison)
+            var constraint = Constraint(column: Int(offered.iColumn), comparison: comparison)
             let isArgument =
                 comparison == .equal && (0..<table.argumentCount).contains(constraint.column)
             if isArgument { arguments.insert(constraint) }
             let collation = sqlite3_vtab_collation(pointer, Int32(index))
-            let isOrdered = ["BINARY", TimeCollation.name].contains { (name: String) in
-                sqlite3_stricmp(collation, name) == 0
+            constraint.ordersTimes = !isArgument && sqlite3_stricmp(collation, "BINARY") != 0
+            let isOrdered = ["BINARY", TimeCollation.name, TimeCollation.clockName].contains {
+                (name: String) in sqlite3_stricmp(collation, name) == 0
             }
             guard offered.usable != 0,
                 isArgument ? !plan.constraints.contains(constraint) : isOrdered,
@@ -103,6 +104,7 @@ final class TableModule {
             let table = UnsafeMutablePointer<martlet_sqlite_table>.allocate(capacity: 1)
             table.initialize(to: martlet_sqlite_table(base: sqlite3_vtab(), object: context))
             result?.pointee = table.pointer(to: \.base)
+            module.database.tables[UInt(bitPattern: table)] = module.table
             return SQLITE_OK
         }
         methods.xDisconnect = { table in

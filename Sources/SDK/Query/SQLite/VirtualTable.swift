@@ -14,6 +14,9 @@ struct Constraint: Hashable {
 
     let column: Int
     let comparison: Operator
+
+    /// Whether its collation is `TimeCollation` instead of the order of bytes.
+    var ordersTimes = false
 }
 
 /// How a query reads a table.

@@ -9,6 +9,15 @@ package struct SchemaDecoder: Sendable {
     let decode: @Sendable ([UInt8]) throws -> JSONValue
 }
 
+/// Thrown by a source that was given no registry, and cannot reach the cluster's own.
+///
+/// Keys then stay bytes, because most numeric ones look like a schema's header; values fail with `cause`.
+package struct RegistryUnreachable: Error {
+    let cause: any Error
+
+    package init(_ cause: any Error) { self.cause = cause }
+}
+
 /// The cluster that a query reads; calls never overlap.
 package protocol QuerySource {
     /// Called only by a query that reads a topic.

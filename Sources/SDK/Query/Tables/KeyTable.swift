@@ -10,7 +10,7 @@ final class KeyTable: VirtualTable {
             switch self {
             case .keyspace: .init(name: "keyspace", type: "TEXT", isHidden: true)
             case .key: .init(name: "key", type: "TEXT")
-            case .value: .init(name: "value", type: "TEXT")
+            case .value: .init(name: "value", type: "TEXT COLLATE \(TimeCollation.name)")
             case .version: .init(name: "version", type: "INTEGER")
             case .createRevision: .init(name: "create_revision", type: "INTEGER")
             case .modRevision: .init(name: "mod_revision", type: "INTEGER")

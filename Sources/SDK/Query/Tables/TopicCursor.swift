@@ -144,14 +144,17 @@ final class TopicCursor: TableCursor {
         case .partition: return .integer(Int64(partition.index))
         case .offset: return .integer(record.offset.number)
         case .time: return timeText.text(of: record.timestamp).map { .text($0) } ?? .null
-        case .timestamp: return .integer(record.timestamp)
+        case .timestamp:
+            // As seconds, this would be after the year 5000.
+            if record.timestamp > 100_000_000_000 { session.times.hasReadMilliseconds = true }
+            return .integer(record.timestamp)
         case .key:
-            let key = try decodedKey ?? decoded(record.key)
+            let key = try decodedKey ?? decoded(record.key, isKey: true)
             decodedKey = key
             return key
         case .value:
             session.lastValueOrigin = .record(partition, offset: record.offset.number)
-            let value = try decodedValue ?? decoded(record.value)
+            let value = try decodedValue ?? decoded(record.value, isKey: false)
             decodedValue = value
             return value
         case .headers: return Self.json(of: record.headers)
@@ -162,10 +165,10 @@ final class TopicCursor: TableCursor {
     }
 
     /// Decodes bytes that name a registered schema and fit it; others may be any binary data, and stay.
-    private func decoded(_ bytes: ByteSlice?) throws -> SQLValue {
+    private func decoded(_ bytes: ByteSlice?, isKey: Bool) throws -> SQLValue {
         guard let bytes else { return .null }
         guard let id = bytes.schemaID else { return .text(bytes) }
-        guard let decode = try session.decoder(ofSchema: id)?.decode,
+        guard let decode = try session.decoder(ofSchema: id, isKey: isKey)?.decode,
             let json = try? decode(bytes.array)
         else {
             session.statistics.undecodedValues += 1

@@ -13,12 +13,21 @@ final class TopicTable: VirtualTable {
             case .offset: .init(name: "offset", type: "INTEGER")
             case .time: .init(name: "time", type: "TEXT COLLATE \(TimeCollation.name)")
             case .key: .init(name: "key", type: "TEXT")
-            case .value: .init(name: "value", type: "TEXT")
+            case .value: .init(name: "value", type: "TEXT COLLATE \(TimeCollation.name)")
             case .headers: .init(name: "headers", type: "TEXT")
             case .timestamp: .init(name: "timestamp", type: "INTEGER", isHidden: true)
             case .schemaID: .init(name: "schema_id", type: "INTEGER", isHidden: true)
             case .keyBytes: .init(name: "raw_key", type: "BLOB", isHidden: true)
             case .valueBytes: .init(name: "raw_value", type: "BLOB", isHidden: true)
+            }
+        }
+
+        var kind: TimeKind {
+            switch self {
+            case .time: .time
+            case .timestamp: .milliseconds
+            case .partition, .offset: .number
+            default: .unknown
             }
         }
     }
@@ -63,7 +72,7 @@ struct TopicBounds {
             case .partition: partitions.narrow(constraint.comparison, value)
             case .offset: offsets.narrow(constraint.comparison, value)
             case .timestamp: try narrowTimestamp(constraint.comparison, value)
-            case .time: try narrowTime(constraint.comparison, value)
+            case .time: try narrowTime(constraint, value)
             default: continue
             }
         }
@@ -79,23 +88,37 @@ struct TopicBounds {
         throws
     {
         if case .text(let text) = value, Double(text.text) == nil {
-            throw TimeCollation.textForNumber
+            throw TimeMistake.timeAndNumber.error(value.excerpt)
         }
         times.narrow(comparison, value)
     }
 
-    private mutating func narrowTime(_ comparison: Constraint.Operator, _ value: SQLValue) throws {
+    private mutating func narrowTime(_ constraint: Constraint, _ value: SQLValue) throws {
+        let comparison = constraint.comparison
         guard value != .null else { return times.narrow(comparison, value) }
-        guard case .text(let text) = value, TimeCollation.isPrefixOfTime(text) else {
-            throw TimeCollation.otherFormat
+        guard case .text(let text) = value else { throw TimeMistake.timeAndNumber.error() }
+        // For `(offset, time) IN (...)`, SQLite reports the first column's collation. Equal bytes are
+        // also equal times.
+        let ordersTimes = constraint.ordersTimes || comparison == .equal
+        let mistake =
+            ordersTimes
+            ? TimeKind.time.mistake(with: TimeKind(value), isOrdered: comparison != .equal)
+            : Self.isPrefixOfTime(text) ? nil : .pattern
+        if let mistake { throw mistake.error(value.excerpt) }
+        func order(_ time: ByteSlice) -> Int {
+            ordersTimes ? TimeCollation.compare(time, text) : time.order(against: text)
         }
-        // The bounds hold for both collations: `>` keeps more without the trailing zeros, `<=` with them.
-        let last = comparison == .greater ? text : TimeCollation.completed(text)
         var format = TimeText()
         times.narrow(
             comparison,
-            firstNotBelow: format.firstTime { $0 >= text },
-            firstAbove: format.firstTime { $0 > last }
+            firstNotBelow: format.firstTime { order($0) >= 0 },
+            firstAbove: format.firstTime { order($0) > 0 }
         )
+    }
+
+    /// Also accepts the upper bound that SQLite makes for a `LIKE` by incrementing the last character.
+    private static func isPrefixOfTime(_ text: ByteSlice) -> Bool {
+        let length = text.length(matching: TimeCollation.shape)
+        return length == text.count || length == text.count - 1 && text[length] <= UInt8(ascii: ";")
     }
 }

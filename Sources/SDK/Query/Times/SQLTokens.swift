@@ -31,7 +31,7 @@ enum SQLTokens {
         return tokens
     }
 
-    private static func isInWord(_ byte: UInt8) -> Bool {
+    static func isInWord(_ byte: UInt8) -> Bool {
         byte >= 0x80 || (0x61...0x7a).contains(byte | 0x20) || "0123456789_$".utf8.contains(byte)
     }
 }

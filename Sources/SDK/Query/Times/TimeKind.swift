@@ -1,72 +1,107 @@
 internal import MartletBytes
 
-/// What an SQL expression is, as far as comparisons with a record's time depend on it.
-enum TimeKind: Equatable {
-    /// The column `time` under any name, which has its collation.
-    case timeColumn
-
-    /// Other text in that format, or the start of it, that comes from a record's time.
+/// What a value is, as far as its use with times can be a mistake.
+enum TimeKind: Hashable {
     case time
 
-    /// A number that comes from a record's time.
-    case timestamp
+    /// A time of day.
+    case clock
+
+    /// Text such as `2026-03`, which is a bound for times but equals none.
+    case month
     case number
 
-    /// A date or a time as text that does not come from a record's time.
-    case date(isOtherFormat: Bool)
+    /// A number that comes from a time: `timestamp`, `unixepoch()`, or one of another scale.
+    case milliseconds, seconds, instant
 
-    /// A value without an affinity whose type shows only when the query runs, such as a JSON field.
-    case dynamic
+    /// A number as text, which SQLite orders after every number.
+    case digits(count: Int)
 
-    /// Anything else, which keeps SQLite's rules.
-    case other
+    /// Text that is probably meant as a time, but is none.
+    case invalid
 
-    var isTime: Bool { self == .timeColumn || self == .time }
-    private var isOfRecord: Bool { isTime || self == .timestamp }
-    private var isNumber: Bool { self == .timestamp || self == .number }
-    var isText: Bool { if case .date = self { true } else { isTime } }
+    /// Text without digits, such as `n/a`.
+    case word
 
-    init(literal text: ByteSlice) {
-        self =
-            TimeCollation.matchingLength(text) > "2026".count
-            ? .date(isOtherFormat: TimeCollation.isOtherFormat(text)) : .dynamic
-    }
+    /// Text that a statement computes, and such text that starts with a date.
+    case text, dated
 
-    /// The kind of a value that is one of these.
-    init(anyOf kinds: [TimeKind]) {
-        if kinds.contains(where: \.isNumber), kinds.contains(where: \.isText) {
-            self = .dynamic
-        } else if kinds.contains(where: \.isOfRecord) {
-            self = kinds.contains(.timestamp) ? .timestamp : .time
-        } else {
-            self = .dynamic
+    /// A result of `->`, in which a time has quotes.
+    case json
+
+    /// Fits every use.
+    case unknown
+
+    var isInstant: Bool { self == .milliseconds || self == .seconds || self == .instant }
+    var isNumber: Bool { isInstant || self == .number }
+
+    init(_ value: SQLValue) {
+        switch value {
+        case .integer, .real: self = .number
+        case .text(let text) where (1...40).contains(text.count): self.init(text: text)
+        default: self = .unknown
         }
     }
 
-    init(calculatedFrom kinds: [TimeKind]) {
-        self = kinds.contains(where: \.isOfRecord) ? .timestamp : .number
+    /// The kind of `strftime`'s results, which a sample shows.
+    init(format: String) {
+        let fields = [
+            ("%Y", "2026"), ("%m", "11"), ("%d", "28"), ("%H", "19"), ("%M", "45"), ("%S", "45"),
+            ("%f", "45.000"), ("%j", "332"), ("%w", "6"), ("%W", "47"), ("%s", "1795895145"),
+        ]
+        let sample = fields.reduce(String(format.prefix(50))) { $0.replacing($1.0, with: $1.1) }
+        self = sample.contains("%") ? .text : TimeKind(.text(ByteSlice(sample)))
     }
 
-    /// The result of a function; `words` has the first word of each argument.
-    init(of function: String, _ arguments: [TimeKind], words: [String]) {
-        let isOfRecord = arguments.contains(where: \.isOfRecord)
-        switch function {
-        case "min", "max", "coalesce", "ifnull": self.init(anyOf: arguments)
-        case "iif", "if": self.init(anyOf: Array(arguments.dropFirst()))
-        case "nullif", "lag", "lead", "first_value", "last_value", "nth_value":
-            self.init(anyOf: Array(arguments.prefix(1)))
-        case "abs", "avg", "sum", "total", "round", "floor", "ceil", "ceiling", "trunc",
-            "unixepoch", "julianday":
-            self.init(calculatedFrom: arguments)
-        case "date", "datetime": self = isOfRecord ? .time : .date(isOtherFormat: false)
-        case "substr", "substring":
-            self =
-                arguments.first?.isTime == true && words.dropFirst().first == "1" ? .time : .dynamic
-        case "strftime":
-            let format = words.first ?? ""
-            let isOwn = format == "'%Y-%m-%d'" || format.hasPrefix("'%Y-%m-%d %H")
-            self = isOfRecord && isOwn ? .time : .dynamic
-        default: self = .dynamic
+    private init(text: ByteSlice) {
+        guard text.array.contains(where: \.isDecimalDigit) else {
+            let isRelative = ["now", "today", "yesterday"].contains(text)
+            // Texts such as `Z` and `zzz` serve as upper bounds.
+            let isBound = text.count == 1 || text[0] >= UInt8(ascii: "z")
+            self = isRelative ? .invalid : isBound ? .unknown : .word
+            return
+        }
+        var length: Int { text.length(matching: TimeCollation.shape) }
+        self =
+            if TimeCollation.time(text) != nil {
+                .time
+            } else if text[0] > UInt8(ascii: "9") {
+                .invalid
+            } else if Double(text.text) != nil {
+                .digits(count: text.count)
+            } else if text.count >= 5, text.length(matching: TimeCollation.clockShape) == text.count
+            {
+                .clock
+            } else if length >= 4, ["0000", "9999"].contains(text[0..<4]) {
+                .unknown
+            } else if length == text.count, [5, 7, 8].contains(length),
+                TimeValue(text.completed(to: "0000-01-01")) != nil
+            {
+                .month
+            } else if text.count <= 12, text.startsWithDate {
+                // A bound after all of a day's texts, such as `2026-03-02~`.
+                .unknown
+            } else {
+                .invalid
+            }
+    }
+
+    /// Why SQLite's comparison of this kind with another is meaningless; one of the two orders has the rule.
+    func mistake(with other: TimeKind, isOrdered: Bool) -> TimeMistake? {
+        switch (self, other) {
+        case (.time, _) where other.isNumber, (.month, _) where other.isNumber,
+            (.clock, _) where other.isNumber, (.dated, _) where other.isInstant:
+            .timeAndNumber
+        case (.time, .digits(let count)): count > "2026".count ? .timeAndNumber : nil
+        case (.time, .json): .json
+        case (_, .json) where isInstant: .json
+        case (.time, .clock): .timeAndClock
+        case (.time, .invalid), (.clock, .invalid), (.clock, .digits(count: 1)): .otherText
+        case (.time, .month): isOrdered ? nil : .timeAndMonth
+        case (.time, .word), (.clock, .word): isOrdered ? .otherText : nil
+        case (_, .word) where isInstant, (_, .invalid) where isInstant: isOrdered ? .otherText : nil
+        case (.milliseconds, .seconds): .units
+        default: nil
         }
     }
 }
