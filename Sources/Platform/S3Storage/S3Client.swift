@@ -49,8 +49,9 @@ struct S3Client: Sendable {
     ) async throws(ObjectStoreError) -> Value {
         var request = request
         request.headers["host"] = configuration.host
-        if !request.body.isEmpty {
-            // Some servers do not check the signed SHA-256, but all check this.
+        if request.method == .PUT || !request.body.isEmpty {
+            // Some servers do not check the signed SHA-256, but all check this. A bucket with Object
+            // Lock requires it even for an empty object.
             let md5 = request.body.withUnsafeBytes { Insecure.MD5.hash(data: $0) }
             request.headers["content-md5"] = Data(md5).base64EncodedString()
         }

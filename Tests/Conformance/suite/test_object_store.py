@@ -10,8 +10,9 @@ from urllib.parse import parse_qs
 
 import pytest
 
-from harness import MARTLET, run
+from harness import MARTLET, consume, create_topic, produce, run, wait_until
 from harness.s3 import ACCESS_KEY, READER_KEY, SECRET_KEY
+from harness.tiering import TIERED, local_start
 
 NO_AWS = {name: "" for name in os.environ if name.startswith("AWS_")}
 KEYS = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
@@ -55,6 +56,37 @@ def test_s3_with_tls_and_an_awkward_prefix(s3):
     assert "download" in check(*s3.flags(prefix), "--bytes=20MiB").stdout
     assert s3.objects(prefix) == {f"{prefix}/kept": 4}
     assert s3.uploads(prefix) == []
+
+
+def test_a_bucket_with_object_lock(s3):
+    with s3.locked_bucket("locked-check") as proxy:
+        check(*proxy.flags())
+        assert (s3.objects(), s3.uploads()) == ({}, [])
+        assert b"<DeleteMarker>" in s3.request("GET", "", query={"versions": ""})[1]
+
+
+@pytest.mark.long
+def test_tiering_and_backups_in_a_bucket_with_object_lock(s3, make_cluster):
+    values = [os.urandom(100_000) for _ in range(120)]
+    with s3.locked_bucket("locked-cluster") as proxy:
+        cluster = make_cluster(1, flags=[*proxy.flags(), "--admin-api=anonymous"])
+
+        def backup(*words):
+            flags = f"--endpoints={cluster.nodes[0].http}", "--timeout=120"
+            return run(MARTLET, "backup", *words, *flags, timeout=240).stdout
+
+        create_topic(cluster, "empty")
+        create_topic(cluster, "events", config=TIERED | {"segment.ms": "1000"})
+        produce(cluster, "events", values)
+        wait_until(lambda: local_start(cluster, "events") == len(values), "the records to be tiered", 180)
+        first, second = (json.loads(backup("create", "-o", "json"))["id"] for _ in range(2))
+        backup("delete", first, "--yes")
+        assert first not in backup("list")
+        backup("restore", second, "--topic", "events", "--as", "copy")
+        for topic in ("events", "copy"):
+            assert [message.value() for message in consume(cluster, topic)] == values
+        # Object Lock forbids only the deletion of a version.
+        assert not [path for _, path, _ in proxy.requests if "versionId" in path]
 
 
 def test_another_client_reads_what_is_written(s3, name):

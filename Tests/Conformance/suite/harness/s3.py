@@ -11,7 +11,7 @@ import subprocess
 import sys
 import threading
 import xml.etree.ElementTree as ET
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import quote
@@ -29,11 +29,12 @@ READER_KEY = "AKIAREADONLY"
 
 
 class S3(Process):
-    """Serves `BUCKET` at `endpoint` (TLS) and `plain_endpoint`. Its methods read and write with curl."""
+    """Serves `bucket` at `endpoint` (TLS) and `plain_endpoint`. Its methods read and write with curl."""
 
     def __init__(self, folder):
         assert WEED
         self.folder = folder
+        self.bucket = BUCKET
         servers = ("master", "volume", "filer", "s3")
         names = [f"{server}.port{kind}" for server in servers for kind in ("", ".grpc")]
         self.ports = {name: free_port() for name in [*names, "s3.port.https"]}
@@ -82,8 +83,26 @@ class S3(Process):
         self.delete("ready")
         return self
 
+    @contextmanager
+    def locked_bucket(self, name):
+        """Use a new bucket whose Object Lock keeps every version for a day.
+
+        Yields a proxy that rejects an upload without a checksum, as Amazon does for such a bucket.
+        """
+        rule = "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>"
+        body = f"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>{rule}"
+        self.bucket = name
+        try:
+            self._checked("PUT", "", headers=["x-amz-bucket-object-lock-enabled: true"])
+            self._checked("PUT", "", f"{body}</ObjectLockConfiguration>".encode(), {"object-lock": ""})
+            proxy = self.proxy()
+            proxy.requires_checksum = True
+            yield proxy
+        finally:
+            self.bucket = BUCKET
+
     def url(self, prefix=""):
-        return f"s3://{BUCKET}/{prefix}"
+        return f"s3://{self.bucket}/{prefix}"
 
     def flags(self, prefix="", endpoint=None):
         """The flags that select this store, for a node or a command."""
@@ -98,13 +117,15 @@ class S3(Process):
         self._proxies.append(FaultProxy(self.ports["s3.port"], self))
         return self._proxies[-1]
 
-    def request(self, method, key, body=b"", query=None):
+    def request(self, method, key, body=b"", query=None, headers=()):
         """Send a request that curl signs, and return its status (0 without a response) and body."""
         pairs = "&".join(f"{name}={quote(value, safe='')}" for name, value in sorted((query or {}).items()))
-        url = f"{self.endpoint}/{BUCKET}" + (f"/{quote(key)}" if key else "") + (f"?{pairs}" if pairs else "")
+        url = f"{self.endpoint}/{self.bucket}" + (f"/{quote(key)}" if key else "")
+        url += f"?{pairs}" if pairs else ""
         command = ["curl", "-qs", "-m", "60", "--cacert", self.ca, "-X", method, "-w", "%{http_code}", url]
         command += ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{ACCESS_KEY}:{SECRET_KEY}"]
         command += ["-H", f"x-amz-content-sha256: {hashlib.sha256(body).hexdigest()}"]
+        command += [word for header in headers for word in ("-H", header)]
         command += ["-H", "Content-Type: application/octet-stream", "--data-binary", "@-"] if body else []
         output = subprocess.run(command, input=body, capture_output=True, env=environment()).stdout
         return int(output[-3:]), output[:-3]
@@ -162,6 +183,7 @@ class FaultProxy(ThreadingHTTPServer):
         self.port, self.s3 = port, s3
         self.endpoint = f"http://127.0.0.1:{self.server_port}"
         self.requests = []
+        self.requires_checksum = False
         self.changed = threading.Condition()
         self.mode = "pass"
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
@@ -210,6 +232,8 @@ class _ProxyHandler(BaseHTTPRequestHandler):
             self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             # Otherwise the server would shut the connection down in order first.
             self.connection.close()
+        if proxy.requires_checksum and self.command == "PUT" and "Content-MD5" not in self.headers:
+            mode = (400, {}, b"<Error><Code>InvalidRequest</Code></Error>")
         if mode == "503":
             mode = (503, {}, b"<Error><Code>SlowDown</Code><Message>Reduce your rate.</Message></Error>")
         if isinstance(mode, tuple):
