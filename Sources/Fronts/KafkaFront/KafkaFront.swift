@@ -59,9 +59,15 @@ public final class KafkaFront: ProtocolFront {
     public static func factory(
         settings: KafkaFrontSettings,
         tiering: TieringSettings? = nil,
-        schemas: (any SchemaIDVerifier)? = nil
+        schemas: (any SchemaIDVerifier)? = nil,
+        log: Log = .silent
     ) -> FrontFactory {
-        let shared = KafkaNodeState(settings: settings, tiering: tiering, schemas: schemas)
+        let shared = KafkaNodeState(
+            settings: settings,
+            tiering: tiering,
+            schemas: schemas,
+            log: log
+        )
         return { KafkaFront($0, shared: shared) }
     }
 

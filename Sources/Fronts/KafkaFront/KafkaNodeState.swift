@@ -1,5 +1,6 @@
 public import MartletSessions
 internal import Synchronization
+public import MartletTelemetry
 public import MartletTiering
 
 /// The state that the Kafka fronts of one node share across their threads.
@@ -27,6 +28,7 @@ public final class KafkaNodeState: Sendable {
     let pendingBudget: SharedBudget
 
     let congestedJournals = CongestedJournals()
+    let unsupportedRequests: UnsupportedRequestLog
 
     /// The home shard's metadata version, which the other shards reach a moment later.
     let metadataVersion = Atomic<UInt64>(0)
@@ -37,11 +39,13 @@ public final class KafkaNodeState: Sendable {
     public init(
         settings: KafkaFrontSettings,
         tiering: TieringSettings? = nil,
-        schemas: (any SchemaIDVerifier)? = nil
+        schemas: (any SchemaIDVerifier)? = nil,
+        log: Log = .silent
     ) {
         self.settings = settings
         self.tiering = tiering
         self.schemas = schemas
+        unsupportedRequests = UnsupportedRequestLog(log)
         tenantConnections = SharedBudget(limit: settings.tenantConnectionsMax)
         bufferBudget = SharedBudget(limit: settings.bufferBytesMax)
         pendingBudget = SharedBudget(limit: settings.bufferBytesMax)

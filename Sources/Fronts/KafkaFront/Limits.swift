@@ -113,6 +113,13 @@ public enum Limits {
     /// Callers whose visible topics are cached for their subscription patterns.
     static let visibleCatalogsMax = 1_000
 
+    /// A node's log lines about unsupported requests in one period.
+    static let unsupportedRequestLinesMax = 10
+    static let unsupportedRequestPeriodNanoseconds: UInt64 = 60_000_000_000
+
+    /// Bytes of a client ID in the log.
+    static let loggedClientIDBytesMax = 128
+
     /// Characters of an audit event's resource, which clients choose.
     static let auditResourceLengthMax = 1_024
 }

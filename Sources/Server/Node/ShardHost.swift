@@ -96,12 +96,12 @@ final class ShardHost: Sendable {
             board: health.board
         )
         let (cache, meter) = (configuration.cacheNode(shardCount: shards.count), ServiceMeter())
-        runtime = NodeRuntime(
-            settings,
-            shardCount: shards.count,
-            fronts: configuration.fronts(diagnostics, meter, tiering: tiering, schemas: schemaIDs)
-                + [backupMetrics.front, serviceMetrics.front, cache.front] + configuration.xdsFronts
-        ) { shards[$0.number].wake() }
+        let fronts =
+            configuration.fronts(diagnostics, meter, tiering: tiering, schemas: schemaIDs, log: log)
+            + [backupMetrics.front, serviceMetrics.front, cache.front] + configuration.xdsFronts
+        runtime = NodeRuntime(settings, shardCount: shards.count, fronts: fronts) {
+            shards[$0.number].wake()
+        }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
         let node = configuration.localNode(home: home)

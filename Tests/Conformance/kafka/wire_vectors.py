@@ -128,9 +128,9 @@ def lines():
     yield f"# kafka-python {kafka.__version__}, seed {SEED}: message, version, bytes"
     ours = served()
     for name, message in messages().items():
-        first, last = message.valid_versions
         for version in ours.get(message.API_KEY, []):
-            if not first <= version <= last:
+            # Schemas still describe the fields of the versions that Kafka 4 has removed.
+            if version > message.valid_versions[1]:
                 continue
             # Two values, as in one of them any list may be empty and any field null.
             for turn in range(TURNS):

@@ -12,7 +12,7 @@ import pytest
 from harness import ROOT
 from reference import commands, limits, settings, sources
 
-BLOCK = re.compile(r"(<!-- generated: (\S+) ?(.*?) -->\n).*?(<!-- end -->)", re.S)
+BLOCK = re.compile(r"(<!-- generated: (\S+) ?([^\n]*?) -->\n).*?(<!-- end -->)", re.S)
 PAGES = {
     str(page.relative_to(ROOT)): text
     for page in sorted(ROOT.glob("docs/**/*.md"))
@@ -29,6 +29,7 @@ def generators(single):
         "routes": sources.routes,
         "metrics": sources.metrics,
         "unsupported-settings": sources.unsupported_settings,
+        "kafka-versions": sources.kafka_versions,
         "properties": sources.properties,
         "limits": limits.section,
         "settings": partial(settings.described, single),

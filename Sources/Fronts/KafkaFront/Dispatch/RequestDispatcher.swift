@@ -56,7 +56,7 @@ struct RequestDispatcher {
             var reader = KafkaReader(bytes, elementsMax: Limits.elementsOfRequestMax)
             reader.screensText = !session.isInternal
             guard let header = try? KafkaRequestHeader(decoding: &reader) else {
-                return session.rejectRequest()
+                return reject(request)
             }
             if header.api?.namesStoredIDs == true { reader.screensText = false }
             dispatch(request, header, body: reader)
@@ -68,7 +68,7 @@ struct RequestDispatcher {
         _ header: KafkaRequestHeader,
         body: KafkaReader?
     ) {
-        guard let api = header.api else { return session.rejectRequest() }
+        guard let api = header.api else { return reject(request) }
         let number = session.beginRequest(api, byteCount: request.byteCount)
         let incoming = Incoming(
             request: request,
@@ -90,8 +90,18 @@ struct RequestDispatcher {
             try route(incoming)
         } catch {
             session.complete(number, with: nil)
-            session.rejectRequest()
+            // ApiVersions is answered in any version, so that was not the reason.
+            if api == .apiVersions { session.rejectRequest() } else { reject(request) }
         }
+    }
+
+    /// Ends the connection, and logs it if the reason is the request's API or version.
+    private func reject(_ request: InboundRequest) {
+        if case .frame(let bytes) = request, let unsupported = UnsupportedRequest(frame: bytes) {
+            let log = context.shared.unsupportedRequests
+            log.report(unsupported, from: session.host, on: session.listener, at: context.now)
+        }
+        session.rejectRequest()
     }
 
     /// After SaslHandshake version 0, SASL tokens arrive without a request header.

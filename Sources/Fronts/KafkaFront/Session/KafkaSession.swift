@@ -53,7 +53,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     private(set) var holder = BudgetHolder.soleTenant
 
     /// The client's IP address.
-    private var host = ""
+    private(set) var host = ""
 
     /// Whether the connection is encrypted or stays on this machine.
     private(set) var isPrivate: Bool

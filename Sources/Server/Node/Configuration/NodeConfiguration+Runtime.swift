@@ -8,6 +8,7 @@ internal import MartletNodeClient
 public import MartletNodeRuntime
 public import MartletNodeSettings
 internal import MartletSessions
+internal import MartletTelemetry
 internal import MartletTiering
 
 extension NodeConfiguration {
@@ -49,11 +50,12 @@ extension NodeConfiguration {
         _ diagnostics: DiagnosticsService,
         _ meter: ServiceMeter,
         tiering: TieringSettings,
-        schemas: any SchemaIDVerifier
+        schemas: any SchemaIDVerifier,
+        log: Log
     ) -> [FrontFactory] {
         [
             { ConnectionFront($0) },
-            etcdFront(diagnostics), kafkaFront(tiering: tiering, schemas: schemas),
+            etcdFront(diagnostics), kafkaFront(tiering: tiering, schemas: schemas, log: log),
             meteringFront(meter),
             diagnostics.front,
             { AdministrationFront($0) },

@@ -8,7 +8,11 @@ internal import MartletTelemetry
 internal import MartletTiering
 
 extension NodeConfiguration {
-    func kafkaFront(tiering: TieringSettings, schemas: any SchemaIDVerifier) -> FrontFactory {
+    func kafkaFront(
+        tiering: TieringSettings,
+        schemas: any SchemaIDVerifier,
+        log: Log
+    ) -> FrontFactory {
         var settings = kafkaSettings
         // The etcd and Kafka ports draw on the same descriptors.
         settings.tenantConnectionsMax = min(
@@ -19,7 +23,7 @@ extension NodeConfiguration {
         settings.bufferBytesMax = memory.kafkaBufferBytes
         settings.responseBytesMax = memory.kafkaResponseBytes
         settings.pendingBatchBytesMax = min(settings.pendingBatchBytesMax, memory.kafkaBufferBytes)
-        return KafkaFront.factory(settings: settings, tiering: tiering, schemas: schemas)
+        return KafkaFront.factory(settings: settings, tiering: tiering, schemas: schemas, log: log)
     }
 
     /// Does not contact the object store.

@@ -24,7 +24,7 @@ public struct CreateTopicsRequest: KafkaMessage {
         reader.isFlexible = version >= 5
         topics = try reader.structures(version)
         timeoutMs = try reader.int32()
-        validateOnly = try reader.bool()
+        if version >= 1 { validateOnly = try reader.bool() }
         try reader.skipTags()
     }
 
@@ -32,7 +32,7 @@ public struct CreateTopicsRequest: KafkaMessage {
         writer.isFlexible = version >= 5
         writer.structures(topics, version)
         writer.int32(timeoutMs)
-        writer.bool(validateOnly)
+        if version >= 1 { writer.bool(validateOnly) }
         writer.noTags()
     }
 }
@@ -140,7 +140,7 @@ extension CreateTopicsRequest {
 
 public struct CreateTopicsResponse: ThrottledResponse {
     public static let api = KafkaAPI.createTopics
-    public static let leastBytes = 6
+    public static let leastBytes = 4
 
     public var throttleTimeMs: Int32 = 0
     public var topics: [Topic] = []
@@ -155,14 +155,14 @@ public struct CreateTopicsResponse: ThrottledResponse {
         version: Int16
     ) throws(DecodeError) {
         reader.isFlexible = version >= 5
-        throttleTimeMs = try reader.int32()
+        if version >= 2 { throttleTimeMs = try reader.int32() }
         topics = try reader.structures(version)
         try reader.skipTags()
     }
 
     public func encode(into writer: inout KafkaWriter, version: Int16) {
         writer.isFlexible = version >= 5
-        writer.int32(throttleTimeMs)
+        if version >= 2 { writer.int32(throttleTimeMs) }
         writer.structures(topics, version)
         writer.noTags()
     }
@@ -170,7 +170,7 @@ public struct CreateTopicsResponse: ThrottledResponse {
 
 extension CreateTopicsResponse {
     public struct Topic: KafkaStructure {
-        public static let leastBytes = 6
+        public static let leastBytes = 4
 
         public var name: ByteSlice = ByteSlice.empty
         public var topicID: KafkaUUID = KafkaUUID.zero
@@ -208,7 +208,7 @@ extension CreateTopicsResponse {
             name = try reader.text()
             if version >= 7 { topicID = try reader.uuid() }
             errorCode = try reader.error()
-            errorMessage = try reader.optionalString()
+            if version >= 1 { errorMessage = try reader.optionalString() }
             if version >= 5 { numPartitions = try reader.int32() }
             if version >= 5 { replicationFactor = try reader.int16() }
             if version >= 5 { configs = try reader.optionalStructures(version) }
@@ -228,7 +228,7 @@ extension CreateTopicsResponse {
             writer.text(name)
             if version >= 7 { writer.uuid(topicID) }
             writer.error(errorCode)
-            writer.optionalString(errorMessage)
+            if version >= 1 { writer.optionalString(errorMessage) }
             if version >= 5 { writer.int32(numPartitions) }
             if version >= 5 { writer.int16(replicationFactor) }
             if version >= 5 { writer.optionalStructures(configs, version) }

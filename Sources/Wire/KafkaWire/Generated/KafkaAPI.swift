@@ -204,7 +204,7 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .listGroups: 0...5
         case .saslHandshake: 0...1
         case .apiVersions: 0...4
-        case .createTopics: 2...7
+        case .createTopics: 0...7
         case .deleteTopics: 1...6
         case .deleteRecords: 0...2
         case .initProducerID: 0...5
@@ -271,7 +271,7 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .listGroups: 0...5
         case .saslHandshake: 0...1
         case .apiVersions: 0...4
-        case .createTopics: 2...7
+        case .createTopics: 0...7
         case .deleteTopics: 1...6
         case .deleteRecords: 0...2
         case .initProducerID: 0...5

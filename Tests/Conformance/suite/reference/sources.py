@@ -83,6 +83,16 @@ def unsupported_settings():
     return table(("settings", "instead"), rows)
 
 
+def kafka_versions():
+    """The APIs by the oldest version that is served."""
+    tables = "".join(path.read_text() for path in ROOT.glob("Protocols/kafka/*.messages"))
+    by_oldest = {}
+    for name, oldest in sorted(re.findall(r"^api \d+ (\w+) ([1-9]\d*)", tables, re.M)):
+        by_oldest.setdefault(int(oldest), []).append(name)
+    rows = [(str(oldest), ", ".join(names)) for oldest, names in sorted(by_oldest.items(), reverse=True)]
+    return table(("minimum version", "APIs"), [*rows, ("0", "all others")])
+
+
 def properties(type_name):
     """The public stored properties of an SDK type, with their doc comments and initial values."""
     swift = _read(f"SDK/**/{type_name}.swift")

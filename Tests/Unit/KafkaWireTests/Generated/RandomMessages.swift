@@ -772,7 +772,7 @@ extension CreateTopicsRequest: RandomlyMade {
         self.init()
         topics = random.structures(version)
         timeoutMs = random.int32()
-        validateOnly = random.bool()
+        if version >= 1 { validateOnly = random.bool() }
     }
 }
 
@@ -806,7 +806,7 @@ extension CreateTopicsRequest.Config: RandomlyMade {
 extension CreateTopicsResponse: RandomlyMade {
     init(random: inout RandomFields, version: Int16) {
         self.init()
-        throttleTimeMs = random.int32()
+        if version >= 2 { throttleTimeMs = random.int32() }
         topics = random.structures(version)
     }
 }
@@ -817,7 +817,7 @@ extension CreateTopicsResponse.Topic: RandomlyMade {
         name = random.text()
         if version >= 7 { topicID = random.uuid() }
         errorCode = random.error()
-        errorMessage = random.optionalString()
+        if version >= 1 { errorMessage = random.optionalString() }
         if version >= 5 { topicConfigErrorCode = random.error() }
         if version >= 5 { numPartitions = random.int32() }
         if version >= 5 { replicationFactor = random.int16() }

@@ -17,7 +17,7 @@ public struct BrokerVersions: Sendable {
         atMost limit: Int16?,
         on broker: @autoclosure () -> String
     ) throws(KafkaClientError) -> Int16 {
-        let ours = api.versions.lowerBound...(limit ?? api.preferredVersion)
+        let ours = api.oldestVersion...(limit ?? api.preferredVersion)
         guard let theirs = ranges[api.rawValue], theirs.overlaps(ours) else {
             throw .refused(
                 .unsupportedVersion,
@@ -29,6 +29,9 @@ public struct BrokerVersions: Sendable {
 }
 
 extension KafkaAPI {
+    /// CreateTopics version 0 has no `validateOnly`, so a dry run would create the topic.
+    fileprivate var oldestVersion: Int16 { self == .createTopics ? 1 : versions.lowerBound }
+
     /// The version that requests are built for; later ones only name topics by ID or batch groups.
     public var preferredVersion: Int16 {
         switch self {
