@@ -943,7 +943,7 @@ modules[.programs] = [
         name: "Operator",
         uses: [
             "AdminClient", "Backup", "ClientCore", "JSON", "Kubernetes", "OperatorCore", "PKI",
-            "Resources", "UserInput",
+            "Resources", "Sockets", "UserInput",
         ],
         products: [.argumentParser, .httpTypes, .hummingbird, .logging, .nioSSL]
     ),

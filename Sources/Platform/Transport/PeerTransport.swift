@@ -4,6 +4,7 @@ public import MartletModel
 public import NIOCore
 internal import NIOPosix
 public import MartletPeerWire
+internal import MartletSockets
 internal import Synchronization
 
 /// Connections between nodes.
@@ -23,7 +24,7 @@ public final class PeerTransport: Network, Sendable {
     private let links = Mutex(Links())
     private let tell: @Sendable (PeerEvent) -> Void
     private let office: InboundConnectionState
-    private let listener = Mutex<(any Channel)?>(nil)
+    private let listeners = Mutex<[any Channel]>([])
 
     /// One a peer; they dial once the transport has started.
     private struct Links {
@@ -85,32 +86,32 @@ public final class PeerTransport: Network, Sendable {
 
     /// Listens and begins to dial; the port that it listens on.
     public func start() async throws -> Int {
-        let channel =
-            try await ServerBootstrap
-            .connections(on: office.loops[0], readBytesMax: Limits.readBytesMax) {
-                try self.office.accept($0)
-            }
-            .bind(host: settings.host, port: settings.port).get()
-        listener.withLock { $0 = channel }
+        let loop = office.loops[0]
+        let bootstrap = ServerBootstrap.connections(on: loop, readBytesMax: Limits.readBytesMax) {
+            try self.office.accept($0)
+        }
+        let channels = try await ListenAddresses(host: settings.host).bind(port: settings.port) {
+            try await bootstrap.bind(to: $0).get()
+        }
+        listeners.withLock { $0 = channels }
         let opened = links.withLock { links in
             links.isStarted = true
             return Array(links.ofPeers.values)
         }
         for link in opened { link.start() }
-        return channel.localAddress?.port ?? settings.port
+        return channels.first?.localAddress?.port ?? settings.port
     }
 
     /// Closes everything for good; the future tells when it is closed.
     @discardableResult
     public func stop() -> EventLoopFuture<Void> {
-        let channel = listener.withLock { $0 }
-        channel?.close(promise: nil)
+        let channels = listeners.withLock { $0 }
+        for channel in channels { channel.close(promise: nil) }
         let open = links.withLock { links in
             links.isStopped = true
             return Array(links.ofPeers.values)
         }
-        var closed = open.map { $0.stop() } + office.stop()
-        if let channel { closed.append(channel.closeFuture) }
+        let closed = open.map { $0.stop() } + office.stop() + channels.map(\.closeFuture)
         return .andAllComplete(closed, on: office.loops[0])
     }
 

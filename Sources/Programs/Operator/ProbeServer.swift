@@ -1,6 +1,7 @@
 import HTTPTypes
 import Hummingbird
 import Logging
+import MartletSockets
 import Synchronization
 
 /// Serves the operator's probes and metrics.
@@ -20,19 +21,30 @@ struct ProbeServer {
             manager.isSynced ? .ok : .serviceUnavailable
         }
         router.get("metrics") { [metrics = environment.metrics] _, _ in metrics.text }
-        let application = Application(
-            router: router,
-            configuration: .init(address: .hostname(host, port: port)),
-            logger: environment.logger
-        )
+        let hosts = ListenAddresses(host: host).hosts
         // Hummingbird traps if it is cancelled while it accepts a connection, so the server runs until
         // the process exits, and cancellation ends only this wait for its failure.
         let (failures, continuation) = AsyncStream.makeStream(of: (any Error).self)
-        Task {
-            do { try await application.run() } catch { continuation.yield(error) }
-            continuation.finish()
+        for host in hosts {
+            let application = Application(
+                router: router,
+                configuration: .init(address: .hostname(host, port: port)),
+                logger: environment.logger
+            )
+            Task {
+                do {
+                    try await application.run()
+                    continuation.finish()
+                } catch {
+                    continuation.yield(error)
+                }
+            }
         }
-        for await error in failures { throw error }
+        var serverCount = hosts.count
+        for await error in failures {
+            serverCount -= 1
+            guard serverCount > 0, ListenAddresses.isAbsent(error) else { throw error }
+        }
     }
 }
 

@@ -17,6 +17,7 @@ internal import MartletModel
 internal import MartletNodeRuntime
 internal import MartletSessions
 internal import MartletSessionsNIO
+internal import MartletSockets
 internal import MartletTransport
 internal import MartletXDSFront
 
@@ -60,10 +61,14 @@ struct Listeners: Sendable {
         var channels: [any Channel] = []
         for (listener, tls) in listeners {
             do throws(CLIError) {
-                let channel = try await open(listener, tls: tls)
-                channels.append(channel)
-                if listener.service == .dns {
-                    channels.append(try await openDatagrams(beside: channel, at: listener.address))
+                let others = listeners.map(\.configuration).filter {
+                    $0.address.port == listener.address.port
+                }
+                let addresses = ListenAddresses(host: listener.host, besides: others.map(\.host))
+                let streams = try await open(listener, on: addresses, tls: tls)
+                channels += streams
+                for stream in streams where listener.service == .dns {
+                    channels.append(try await openDatagrams(beside: stream, at: listener.address))
                 }
             } catch {
                 await Self.close(channels)
@@ -82,18 +87,23 @@ struct Listeners: Sendable {
 
     private func open(
         _ listener: ListenerConfiguration,
+        on addresses: ListenAddresses,
         tls: ServerTLS?
-    ) async throws(CLIError) -> any Channel {
+    ) async throws(CLIError) -> [any Channel] {
         let home = shards[ShardID.home.number]
         let bootstrap = ServerBootstrap.connections(on: home.loop, readBytesMax: Self.readBytesMax)
         {
             try place($0, on: listener, tls: tls)
         }
-        let address = listener.address
+        let address = Address(host: listener.host, port: listener.address.port)
         do {
-            let channel = try await bootstrap.bind(host: address.host, port: address.port).get()
-            if listener.service == .kafka { channel.stopPacing(ifLoopback: channel.localAddress) }
-            return channel
+            let channels = try await addresses.bind(port: address.port) {
+                try await bootstrap.bind(to: $0).get()
+            }
+            for channel in channels where listener.service == .kafka {
+                channel.stopPacing(ifLoopback: channel.localAddress)
+            }
+            return channels
         } catch {
             throw .cannotListen(on: address, for: listener.service.rawValue, error)
         }

@@ -1,6 +1,7 @@
 """IPv6-only and dual-stack hosts and Pods, in private networks."""
 
 import os
+import sys
 from contextlib import ExitStack
 
 import pytest
@@ -77,3 +78,64 @@ def test_a_cluster_on_wildcard_addresses_verifies_its_peers(network, tmp_path, h
             "a healthy cluster",
             ignore=AssertionError,
         )
+
+
+SERVICES = {"etcd": 2379, "kafka": 9092, "http": 8080, "peer": 2380, "resp": 6379, "dns": 8600, "xds": 18000}
+LOCALHOST = [f"--{service}=localhost:{port}" for service, port in SERVICES.items()]
+
+
+def sockets(network, tmp_path, flags):
+    """The TCP and UDP addresses on which a node with these flags listens."""
+    command = network.command(MARTLET, "start", "--name=n1", f"--data-dir={tmp_path}/data", *flags)
+    with Process(command, tmp_path / "node.log") as node:
+
+        def is_ready():
+            assert node.poll() is None, node.log
+            return not network.run("curl", "--fail", "localhost:8080/readyz", check=False).returncode
+
+        wait_until(is_ready, "the node", 120)
+        lines = network.run("ss", "--no-header", "-lntu").stdout.splitlines()
+    return {(line.split()[0], line.split()[4]) for line in lines}
+
+
+def expected(hosts, ports):
+    tcp = {("tcp", f"{host}:{port}") for host in hosts for port in ports}
+    return tcp | {("udp", address) for _, address in tcp if address.endswith(":8600")}
+
+
+@pytest.mark.parametrize(
+    ("changes", "hosts"),
+    [
+        ([], ["127.0.0.1", "[::1]"]),
+        (["address del fd00::10/128", "address add 192.0.2.1/32"], ["127.0.0.1", "[::1]"]),
+        (["-6 address flush", "address add 192.0.2.1/32"], ["127.0.0.1"]),
+        (["-4 address flush"], ["[::1]"]),
+    ],
+    ids=["ipv6-network", "ipv4-network", "no-ipv6", "no-ipv4"],
+)
+def test_localhost_is_every_loopback_address_that_the_host_has(network, tmp_path, changes, hosts):
+    for change in changes:
+        network.run("ip", *change.split(), "dev", "lo")
+    flags = [*LOCALHOST, "--cluster=n1=localhost:2380"]
+    assert sockets(network, tmp_path, flags) == expected(hosts, SERVICES.values())
+
+
+@pytest.mark.long
+def test_localhost_in_etcds_urls_and_beside_one_of_its_addresses(network, tmp_path):
+    flags = ["--listen-client-urls=http://localhost:2379,http://[::1]:2379,http://localhost:2381"]
+    flags += ["--listen-peer-urls=http://localhost:2380", "--http=localhost:8080,127.0.0.1:8080"]
+    flags += ["--kafka=localhost:9092"]
+    assert sockets(network, tmp_path, flags) == expected(
+        ["127.0.0.1", "[::1]"], [2379, 2380, 2381, 8080, 9092]
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
+def test_localhost_is_not_shared_with_another_program(network, tmp_path, host):
+    server = network.command(sys.executable, "-um", "http.server", "2379", "--bind", host, cwd=tmp_path)
+    with Process(server, tmp_path / "other.log") as other:
+        wait_until(lambda: "Serving" in other.log, "the other program")
+        flags = "--dev", f"--data-dir={tmp_path}/data", "--etcd=localhost:2379"
+        done = network.run(MARTLET, "start", *flags, check=False)
+    assert done.returncode and "cannot listen on localhost:2379" in done.stderr

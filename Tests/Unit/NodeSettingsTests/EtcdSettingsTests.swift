@@ -56,6 +56,7 @@ import Testing
         let node = try node("", environment: ["ETCD_CONFIG_FILE": "f"], file: file)
         #expect(node.listenerSummaries == ["etcd/default 127.0.0.1:1 tls:c"])
         #expect(node.clientURLs == ["https://127.0.0.1:1"])
+        #expect(node.listeners.map(\.host) == ["localhost"])
         #expect((node.dataDirectory, node.peerTLS?.key) == ("a.etcd", "pk"))
         #expect(node.peer == Address("10.0.0.1:2"))
         #expect(node.progressNanoseconds == 5_000_000_000)

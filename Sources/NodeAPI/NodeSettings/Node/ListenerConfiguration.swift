@@ -27,6 +27,14 @@ public struct ListenerConfiguration: Sendable, Equatable {
     public var name: String
     public var address: Address
 
+    /// The host to bind; it is that of `address`, except for `localhost` in one of etcd's URLs.
+    public var host: String {
+        get { urlHost ?? address.host }
+        set { urlHost = newValue == address.host ? nil : newValue }
+    }
+
+    private var urlHost: String?
+
     /// The address that clients are given, if it is not `address`.
     public var advertised: Address?
 

@@ -61,6 +61,7 @@ struct ListenerPlan {
                 )
             }
             try add(service, at: url.listenAddress, usesTLS: url.isSecure, from: value)
+            listeners[listeners.count - 1].host = url.address.host
         }
     }
 

@@ -3,6 +3,7 @@ struct MembershipPlan {
     let name: String
     let dataDirectory: String
     private(set) var peer: Address?
+    private(set) var peerURLHost: String?
     private(set) var peerAdvertised: Address?
     private(set) var peerTLS: PeerTLSFiles?
     private(set) var members: [NodeConfiguration.Member] = []
@@ -107,6 +108,7 @@ struct MembershipPlan {
             }
             if setting == EtcdSettings.listenPeers {
                 peer = url.listenAddress
+                peerURLHost = url.address == peer ? nil : url.address.host
             } else {
                 peerAdvertised = url.address
             }

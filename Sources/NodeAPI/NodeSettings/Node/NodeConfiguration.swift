@@ -45,6 +45,9 @@ public struct NodeConfiguration: Sendable {
     /// The address that other nodes dial, if it is known to differ from `peer`.
     public var peerAdvertised: Address?
 
+    /// The host to bind instead of that of `peer`, which is 127.0.0.1 for `localhost` in etcd's URL.
+    public var peerURLHost: String?
+
     /// The addresses to try for members that do not answer at their recorded ones.
     public var peerAddresses: [Member] = []
 

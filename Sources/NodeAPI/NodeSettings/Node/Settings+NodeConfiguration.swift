@@ -21,6 +21,7 @@ extension Settings {
         )
         node.clientURLs = plan.clientURLs
         node.peerAddresses = membership.peerAddresses
+        node.peerURLHost = membership.peerURLHost
         node.peerAdvertised = membership.peerAdvertised
         node.peerTLS = membership.peerTLS
         node.markerFile = try markerFile(outside: membership.dataDirectory)

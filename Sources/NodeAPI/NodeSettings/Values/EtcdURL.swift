@@ -20,9 +20,9 @@ struct EtcdURL: Equatable, CustomStringConvertible {
         isSecure = value.text.hasPrefix(Address.secureScheme)
     }
 
-    /// The address to bind.
+    /// The address by which a listener on this URL is known, also in the cluster's metadata.
     ///
-    /// As in etcd, `localhost` is the IPv4 loopback address.
+    /// As in etcd, that of `localhost` is the IPv4 loopback address, although the listener binds both.
     var listenAddress: Address {
         address.host == "localhost" ? Address(host: "127.0.0.1", port: address.port) : address
     }

@@ -22,7 +22,7 @@ extension PeerTransport {
         var settings = PeerTransportSettings(
             cluster: configuration.cluster,
             own: configuration.id,
-            host: listen.host,
+            host: configuration.peerURLHost ?? listen.host,
             port: listen.port,
             peers: peers,
             tls: tls
