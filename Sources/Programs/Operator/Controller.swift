@@ -6,6 +6,9 @@ import MartletOperatorCore
 protocol Reconciler: Sendable {
     associatedtype Spec: ResourceSpec
 
+    /// Throws if the caches lack a namespace that decisions about the object depend on.
+    func requireCaches(for object: CustomResource<Spec>) throws(Outcome)
+
     /// Makes progress and updates the status; an error becomes the reason why the object is not ready.
     func reconcile(_ draft: inout Draft<Spec>) async throws -> WorkResult
 
@@ -136,6 +139,7 @@ struct Controller<Handler: Reconciler>: Sendable {
 
     private func step(_ draft: inout Draft<Handler.Spec>) async throws -> WorkResult {
         let (client, object) = (environment.client, draft.object)
+        try reconciler.requireCaches(for: object)
         guard object.isDeleting else {
             draft.object.metadata = try await client.setFinalizer(
                 Marks.finalizer,

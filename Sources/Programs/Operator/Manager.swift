@@ -149,6 +149,15 @@ struct Directory: Sendable {
 
     var bindings: TenantBindings { TenantBindings(tenants.objects) }
 
+    /// Throws unless the caches can tell whether the object's Cluster and its Tenants exist.
+    func requireListed<Spec: ClusterScopedSpec>(
+        clusterOf object: CustomResource<Spec>
+    ) throws(Outcome) {
+        guard let namespace = object.clusterKey?.namespace else { return }
+        try clusters.requireListed([namespace])
+        try tenants.requireListed([namespace])
+    }
+
     /// Throws if the Cluster does not exist, or is being deleted.
     func cluster<Spec: ClusterScopedSpec>(
         of object: CustomResource<Spec>
@@ -159,5 +168,16 @@ struct Directory: Sendable {
             throw Outcome(.clusterNotFound, "there is no Cluster \(name) in namespace \(namespace)")
         }
         return cluster
+    }
+}
+
+extension Informer {
+    func requireListed(_ namespaces: [String]) throws(Outcome) {
+        guard let missing = missingNamespaces.intersection(namespaces).min() else { return }
+        throw Outcome(
+            .retrying,
+            "the operator may not list \(Object.type.kind)s in namespace \(missing): "
+                + "restore its RoleBinding there, or take the namespace off its watchNamespaces"
+        )
     }
 }

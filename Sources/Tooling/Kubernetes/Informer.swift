@@ -13,6 +13,9 @@ struct WatchCache<Object: KubernetesObject> {
     /// Nil until the first list.
     private(set) var version: String?
 
+    /// Whether the API server has denied a list.
+    var wasDenied = false
+
     /// Replaces the contents with a new list, and returns the changes that no watch has delivered.
     mutating func replace(with items: [Object], version: String) -> [Change] {
         var old = objects
@@ -63,8 +66,17 @@ public final class Informer<Object: KubernetesObject>: Sendable {
         caches = Mutex(Dictionary(scopes.map { ($0, WatchCache()) }) { first, _ in first })
     }
 
-    /// Whether every namespace has been listed once.
-    public var isSynced: Bool { caches.withLock { $0.values.allSatisfy { $0.version != nil } } }
+    /// Whether every namespace has been listed once, except for the ``missingNamespaces`` that were denied.
+    ///
+    /// Deleting a namespace deletes the permissions in it, which must not stop the work in the others.
+    public var isSynced: Bool {
+        caches.withLock { $0.allSatisfy { $1.version != nil || $0 != nil && $1.wasDenied } }
+    }
+
+    /// The named namespaces that have not been listed yet, so that the copy lacks their objects.
+    public var missingNamespaces: Set<String> {
+        caches.withLock { Set($0.compactMap { $1.version == nil ? $0 : nil }) }
+    }
 
     public var objects: [Object] { caches.withLock { $0.values.flatMap(\.objects.values) } }
 
@@ -83,6 +95,7 @@ public final class Informer<Object: KubernetesObject>: Sendable {
 
     private func follow(_ namespace: String?, _ handler: Handler) async {
         var (mustList, failures) = (true, 0)
+        var lastWarning: String?
         while !Task.isCancelled {
             do {
                 if mustList { try await list(namespace, handler) }
@@ -90,31 +103,43 @@ public final class Informer<Object: KubernetesObject>: Sendable {
                 let version = caches.withLock { $0[namespace]?.version } ?? ""
                 try await client.watch(in: namespace, selector: selector, after: version) {
                     (event: WatchEvent<Object>) in
-                    failures = 0
+                    (failures, lastWarning) = (0, nil)
                     guard let change = caches.withLock({ $0[namespace]?.apply(event) }) else {
                         return
                     }
                     await handler(change.old, change.new)
                 }
-                failures = 0
+                (failures, lastWarning) = (0, nil)
             } catch {
                 if Task.isCancelled { return }
                 let isExpired = (error as? KubernetesError)?.isExpired == true
                 // The same event would fail to decode again.
                 mustList = mustList || isExpired || error is DecodingError || error is JSONError
                 failures = isExpired && failures > 1 ? 1 : failures + 1
+                if (error as? KubernetesError)?.isForbidden == true {
+                    caches.withLock { $0[namespace]?.wasDenied = true }
+                }
+                let cause = "\(error)"
                 logger.log(
-                    level: isExpired ? .info : .warning,
+                    level: isExpired ? .info : cause == lastWarning ? .debug : .warning,
                     isExpired ? "the watch expired; listing again" : "the watch failed",
-                    metadata: ["kind": "\(Object.type.kind)", "error": "\(error)"]
+                    metadata: [
+                        "kind": "\(Object.type.kind)", "namespace": "\(namespace ?? "all")",
+                        "error": "\(cause)",
+                    ]
                 )
+                lastWarning = cause
             }
             try? await Task.sleep(for: Backoff.delay(afterFailures: failures, max: .seconds(10)))
         }
     }
 
     private func list(_ namespace: String?, _ handler: Handler) async throws {
-        let (items, version) = try await client.list(Object.self, in: namespace, selector: selector)
+        let (items, version) = try await client.listForWatch(
+            Object.self,
+            in: namespace,
+            selector: selector
+        )
         let changes = caches.withLock { $0[namespace]?.replace(with: items, version: version) }
         for change in changes ?? [] { await handler(change.old, change.new) }
     }

@@ -31,10 +31,21 @@ public struct KubernetesClient: Sendable {
     private static let requestTimeout = Duration.seconds(30)
 
     /// The server ends each watch after this long, so a longer silence means a dead connection.
-    private static let watchSeconds: Int64 = 300
+    ///
+    /// The range keeps watches that began together from ending together.
+    private static let watchSeconds: ClosedRange<Int64> = 180...300
+
+    /// The lists, and the watches without a response, that informers have in progress.
+    ///
+    /// Hundreds start at once when the server returns, which must not delay the lease's renewal.
+    private static let startsMax = 8
 
     private let configuration: KubernetesConfiguration
-    private let http: OutboundClient
+
+    /// Watches have connections of their own, so that they never hold up another request.
+    private let requests: ConnectionPool
+    private let watches: ConnectionPool
+    private let starts = Bulkhead(maxConcurrent: startsMax, maxQueued: .max)
 
     /// The field manager of writes, and the source of events.
     private let component: String
@@ -49,12 +60,15 @@ public struct KubernetesClient: Sendable {
         options.tls = configuration.tls
         options.connectTimeout = .seconds(5)
         options.retriesConnecting = true
-        options.idleTimeout = .seconds(watchSeconds + 30)
-        // Each watch holds a connection if the server, or a proxy before it, lacks HTTP/2.
-        options.maxConnections = 1_024
-        let http = try OutboundClient(for: configuration.server, options: options)
-        defer { http.close() }
-        try await body(Self(configuration: configuration, http: http, component: component))
+        options.idleTimeout = .seconds(watchSeconds.upperBound + 30)
+        let client = Self(
+            configuration: configuration,
+            requests: try ConnectionPool(to: configuration.server, options: options),
+            watches: try ConnectionPool(to: configuration.server, options: options),
+            component: component
+        )
+        defer { for pool in [client.requests, client.watches] { pool.close() } }
+        try await body(client)
     }
 
     /// Returns nil if the object does not exist.
@@ -89,6 +103,15 @@ public struct KubernetesClient: Sendable {
         }
     }
 
+    /// Lists a collection in order to watch it, in turn with the other informers.
+    func listForWatch<Object: KubernetesObject>(
+        _: Object.Type,
+        in namespace: String?,
+        selector: String?
+    ) async throws -> (items: [Object], version: String) {
+        try await starts.run { _ in try await list(Object.self, in: namespace, selector: selector) }
+    }
+
     /// Passes on the changes after a version until the server ends the watch.
     func watch<Object: KubernetesObject>(
         in namespace: String?,
@@ -98,13 +121,18 @@ public struct KubernetesClient: Sendable {
     ) async throws {
         let query = [
             "watch": "true", "allowWatchBookmarks": "true", "labelSelector": selector,
-            "resourceVersion": version, "timeoutSeconds": "\(Self.watchSeconds)",
+            "resourceVersion": version, "timeoutSeconds": "\(Int64.random(in: Self.watchSeconds))",
         ]
-        let response = try await open(request(.GET, Object.type.path(in: namespace), query))
-        var decoder = WatchDecoder<Object>()
-        for try await chunk in response.body {
-            decoder.append(chunk.readableBytesView)
-            while let event = try decoder.next() { await receive(event) }
+        let path = Object.type.path(in: namespace)
+        let (response, stream) = try await starts.run { _ in
+            try await open(request(.GET, path, query), in: watches)
+        }
+        try await stream.finish {
+            var decoder = WatchDecoder<Object>()
+            for try await chunk in response.body {
+                decoder.append(chunk.readableBytesView)
+                while let event = try decoder.next() { await receive(event) }
+            }
         }
     }
 
@@ -247,10 +275,16 @@ extension KubernetesClient {
         return request
     }
 
-    private func open(_ request: HTTPClientRequest) async throws -> HTTPClientResponse {
-        let response = try await http.open(request, timeout: Self.requestTimeout)
-        guard response.status.code >= 300 else { return response }
-        let body = try await response.body.collect(upTo: Self.responseBytesMax)
+    /// Returns a successful response, whose body must be read in the stream's `finish`.
+    private func open(
+        _ request: HTTPClientRequest,
+        in pool: ConnectionPool
+    ) async throws -> (HTTPClientResponse, ConnectionPool.Stream) {
+        let (response, stream) = try await pool.open(request, timeout: Self.requestTimeout)
+        guard response.status.code >= 300 else { return (response, stream) }
+        let body = try await stream.finish {
+            try await response.body.collect(upTo: Self.responseBytesMax)
+        }
         let status: KubernetesError? = try? Self.decode(Data(body.readableBytesView))
         throw status ?? KubernetesError(code: Int(response.status.code), message: nil)
     }
@@ -268,9 +302,10 @@ extension KubernetesClient {
             request.body = .bytes(Array(body))
         }
         return try await Deadline(Self.requestTimeout).run { [request] _ in
-            let response = try await open(request)
-            let body = try await response.body.collect(upTo: Self.responseBytesMax)
-            return Data(body.readableBytesView)
+            let (response, stream) = try await open(request, in: requests)
+            return try await stream.finish {
+                Data(try await response.body.collect(upTo: Self.responseBytesMax).readableBytesView)
+            }
         }
     }
 }

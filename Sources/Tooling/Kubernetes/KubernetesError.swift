@@ -4,6 +4,8 @@ public struct KubernetesError: Error, Decodable, Equatable, CustomStringConverti
     public let code: Int
     public let message: String?
 
+    public var isForbidden: Bool { code == 403 }
+
     public var isNotFound: Bool { code == 404 }
 
     /// The object was changed or created by someone else.

@@ -2,8 +2,9 @@
 
 import pytest
 
+from harness import Process, free_port, wait_until
 from harness.kube import BROKEN_IMAGE, MARTLET_IMAGE, KubeCluster
-from harness.kube.martlet_operator import DENIED, ManagedCluster, Operator
+from harness.kube.martlet_operator import DENIED, OPERATOR, ManagedCluster, Operator
 
 
 @pytest.mark.timeout(900)
@@ -33,3 +34,9 @@ def test_a_team_keeps_writing_while_a_broken_version_is_rolled_back(tmp_path):
         assert cluster.images() == [MARTLET_IMAGE] * 3 and cluster.pod_ids()[:2] == pods[:2]
         passwords = application.secret["password"], kube.secret("demo-admin", "data")["password"]
         assert not [text for text in (*passwords, DENIED) if text in operator.logs()]
+
+        # These namespaces need more watches than the API server allows streams on one connection.
+        flags = [f"--kubeconfig={kube.kubeconfig}", "--lease-seconds=60", f"--http-port={free_port()}"]
+        flags += ["--http-host=localhost", *(f"--namespace=idle-{number}" for number in range(12))]
+        with Process([OPERATOR, *flags], tmp_path / "outside.log") as outside:
+            wait_until(lambda: "became the leader" in outside.log, "an operator of 12 namespaces", 120)

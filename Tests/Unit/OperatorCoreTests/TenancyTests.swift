@@ -41,6 +41,9 @@ import Testing
                 return error.reason.text
             }
         }
+        #expect(bindings.namespaces(sharedWith: try topic("a/t")) == ["a", "both"])
+        #expect(bindings.namespaces(sharedWith: try topic("ops/t")) == ["ops"])
+        #expect(bindings.namespaces(sharedWith: try topic("c/t")) == [])
         #expect(outcome(try topic("a/t")) == "acme")
         #expect(outcome(try topic("both/t", tenant: "beta")) == "beta")
         #expect(outcome(try topic("both/t")) == "TenantAmbiguous")

@@ -13,6 +13,10 @@ struct BackupReconciler: Reconciler {
     let environment: Environment
     let directory: Directory
 
+    func requireCaches(for backup: Backup) throws(Outcome) {
+        try directory.requireListed(clusterOf: backup)
+    }
+
     func reconcile(_ draft: inout Draft<BackupSpec>) async throws -> WorkResult {
         let backup = draft.object
         guard !backup.status.isFinished else {

@@ -14,6 +14,9 @@ struct ClusterReconciler: Reconciler {
 
     private var client: KubernetesClient { environment.client }
 
+    /// It reads everything from the API server.
+    func requireCaches(for cluster: Cluster) {}
+
     func reconcile(_ draft: inout Draft<ClusterSpec>) async throws -> WorkResult {
         let cluster = draft.object
         let snapshot = try await ClusterSnapshot(of: cluster, environment)

@@ -7,6 +7,10 @@ struct TenantReconciler: Reconciler {
     let environment: Environment
     let directory: Directory
 
+    func requireCaches(for tenant: Tenant) throws(Outcome) {
+        try directory.requireListed(clusterOf: tenant)
+    }
+
     func reconcile(_ draft: inout Draft<TenantSpec>) async throws -> WorkResult {
         let (spec, name) = (try draft.object.decodedSpec.get(), draft.object.key.name)
         let request = ApplyRequest(

@@ -64,6 +64,12 @@ struct TenantScopedReconciler<Spec: ManagedSpec>: Reconciler {
     let directory: Directory
     let peers: Informer<CustomResource<Spec>>
 
+    /// A resource in any namespace of the tenant may ask for the same name.
+    func requireCaches(for object: CustomResource<Spec>) throws(Outcome) {
+        try directory.requireListed(clusterOf: object)
+        try peers.requireListed(directory.bindings.namespaces(sharedWith: object))
+    }
+
     func reconcile(_ draft: inout Draft<Spec>) async throws -> WorkResult {
         let (object, bindings) = (draft.object, directory.bindings)
         let tenant = try bindings.tenant(of: object)

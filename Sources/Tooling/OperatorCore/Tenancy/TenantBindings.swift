@@ -51,6 +51,18 @@ public struct TenantBindings: Sendable {
         return tenant.metadata.name
     }
 
+    /// The namespaces that may hold rivals of a resource; empty if it has no tenant.
+    public func namespaces<Spec: TenantScopedSpec>(
+        sharedWith resource: CustomResource<Spec>
+    ) -> [String] {
+        guard let name = try? tenant(of: resource), let cluster = resource.clusterKey else {
+            return []
+        }
+        guard name != TenantSpec.defaultName else { return [cluster.namespace] }
+        let tenant = tenants.first { $0.clusterKey == cluster && $0.metadata.name == name }
+        return tenant?.spec?.namespaces ?? []
+    }
+
     /// The other resources that are allowed to ask for the same name in the same tenant.
     public func rivals<Spec: TenantScopedSpec>(
         of resource: CustomResource<Spec>,
