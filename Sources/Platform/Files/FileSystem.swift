@@ -197,8 +197,15 @@ public enum FileSystem {
         guard (try? status(of: path, followsLinks: false))?.kind == .directory else {
             return discard(path)
         }
-        for name in (try? list(path)) ?? [] { discardTree("\(path)/\(name)") }
+        discardContents(of: path)
         try? removeDirectoryIfEmpty(path)
+    }
+
+    /// Like ``discardTree(_:)``, but keeps the directory itself and the entries named `kept`.
+    public static func discardContents(of path: String, except kept: [String] = []) {
+        for name in (try? list(path)) ?? [] where !kept.contains(name) {
+            discardTree("\(path)/\(name)")
+        }
     }
 
     /// Returns nil if the entry is missing or is not a symbolic link.

@@ -22,6 +22,11 @@ public final class NewDataDirectory: Sendable {
         return NewDataDirectory(path, lock: try DataDirectory.take("\(path)/lock", in: path))
     }
 
+    /// Deletes what was written since ``make(_:)``; what cannot be deleted stays.
+    public func discardContents() {
+        FileSystem.discardContents(of: path, except: [DataDirectory.lostAndFound])
+    }
+
     /// Says whose it is; `origin` names what it was restored from.
     public func belong(
         to cluster: ClusterID,

@@ -75,7 +75,13 @@ def test_a_large_snapshot_is_restored_into_value_files(make_cluster, tmp_path):
     source.cli("snapshot", "save", file)
     status = json.loads(run(MARTLET, "snapshot", "status", file, "-o", "json").stdout)
     (node,) = target.nodes
-    run(MARTLET, "snapshot", "restore", file, "--data-dir", node.data, "--name", node.name, *node.membership)
+    restore = MARTLET, "snapshot", "restore", file, "--data-dir", node.data, "--name", node.name
+    with Process([*restore, *node.membership], tmp_path / "log") as interrupted:
+        while not (node.data / "lock").exists():
+            assert interrupted.poll() is None, interrupted.log
+        assert interrupted.stop(signal.SIGINT) == 130
+    assert not list(node.data.iterdir())
+    run(*restore, *node.membership)
     assert values.value_files(node)
     target.start()
     assert status["hash"] == values.hash_of(source.etcd()) == values.hash_of(target.etcd())

@@ -111,10 +111,13 @@ package struct ContextStore {
             throw unwritable(target, cause: "it is not a regular file")
         }
         let temporary = "\(target).\(UUID().uuidString).tmp"
-        defer { FileSystem.discard(temporary) }
-        try writing(target) { () throws(FileError) in
-            try FileSystem.create(temporary, contents: Array(list.yaml.utf8), permissions: 0o600)
-            try FileSystem.move(temporary, to: target)
+        let contents = Array(list.yaml.utf8)
+        try Interruption.postponed {
+            defer { FileSystem.discard(temporary) }
+            try writing(target) { () throws(FileError) in
+                try FileSystem.create(temporary, contents: contents, permissions: 0o600)
+                try FileSystem.move(temporary, to: target)
+            }
         }
         do throws(FileError) {
             try Self.ifSupported { () throws(FileError) in try directory.sync() }

@@ -46,13 +46,15 @@ package struct CertificateFiles {
     ///
     /// Existing files are replaced only after all new ones are on disk.
     package func write(replacing: Bool, fix: String) throws(CommandFailure) {
-        var created: [String] = []
         if !replacing { try requireNew(fix: fix) }
-        do throws(FileError) {
-            try write(replacing: replacing, noting: &created)
-        } catch {
-            for path in created { FileSystem.discard(path) }
-            throw failure(error)
+        try Interruption.postponed { () throws(CommandFailure) in
+            var created: [String] = []
+            do throws(FileError) {
+                try write(replacing: replacing, noting: &created)
+            } catch {
+                for path in created { FileSystem.discard(path) }
+                throw failure(error)
+            }
         }
     }
 

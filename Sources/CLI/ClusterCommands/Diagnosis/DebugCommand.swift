@@ -80,7 +80,9 @@ struct DebugCommand: ParsableCommand {
 
         private static func create(_ path: String, _ contents: ByteSlice) throws(CommandFailure) {
             do throws(FileError) {
-                try FileSystem.create(path, contents: contents.array, permissions: 0o600)
+                try Interruption.postponed { () throws(FileError) in
+                    try FileSystem.create(path, contents: contents.array, permissions: 0o600)
+                }
             } catch {
                 throw unwritable(path, error.code)
             }

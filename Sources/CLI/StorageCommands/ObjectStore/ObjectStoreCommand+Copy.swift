@@ -28,7 +28,9 @@ extension ObjectStoreCommand {
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Destination") var store: ObjectStoreOptions
 
-        func run() async throws {
+        func run() async throws { try await Interruption.cancelling(copy) }
+
+        private func copy() async throws {
             try await store.use { target in
                 let copier = StoreCopier(source: DirectoryStore(root: directory), target: target)
                 let prefixes = (only.map { [$0] } ?? Folder.allCases).map { "\($0.rawValue)/" }

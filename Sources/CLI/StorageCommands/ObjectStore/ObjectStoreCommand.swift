@@ -33,7 +33,9 @@ struct ObjectStoreCommand: AsyncParsableCommand {
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Object store") var store: ObjectStoreOptions
 
-        func run() async throws {
+        func run() async throws { try await Interruption.cancelling(check) }
+
+        private func check() async throws {
             let size = try measuredSize()
             let probe = ObjectStoreProbe(store: try store.open())
             let speed = try await probe.run(largeBytes: size) { output.step("ok  \($0)") }

@@ -47,7 +47,8 @@ struct ObjectStoreProbe {
             do {
                 try await body()
             } catch {
-                if mayHaveObjects { await cleanUp() }
+                // A new task, because this one may have been cancelled.
+                if mayHaveObjects || Task.isCancelled { await Task { await cleanUp() }.value }
                 throw failure(error, in: name)
             }
             let elapsed = ContinuousClock.now - start
@@ -134,6 +135,7 @@ struct ObjectStoreProbe {
     private func cleanUp() async {
         do {
             for key in [small, large] + empties { try await store.delete(key) }
+            try await store.abortUploads(prefix: prefix, olderThan: .zero)
         } catch {
             Output.warn("objects may remain below '\(prefix)' in \(store.location)")
         }

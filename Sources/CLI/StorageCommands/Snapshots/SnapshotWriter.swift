@@ -8,13 +8,13 @@ import MartletSystemEnvironment
 
 /// Writes a snapshot under a temporary name, and renames it once it is complete and durable.
 ///
-/// SIGINT and SIGTERM delete the temporary file, and end the process.
+/// A signal that ends the process deletes the temporary file.
 final class SnapshotWriter {
     private let disk: SystemDisk
     private let path: String
     private let location: FilePath
     private let file: FileID
-    private let trap: SignalTrap
+    private let output = PartialOutput()
     private(set) var byteCount = 0
     private var digest = SHA256()
 
@@ -31,13 +31,13 @@ final class SnapshotWriter {
             guard try !disk.list(".").contains(location.name) else {
                 throw .alreadyExists(path: path)
             }
-            file = try disk.open(Self.partial(location), .create)
+            file = try output.step { [disk, location] (discard) throws(DiskError) in
+                let file = try disk.open(Self.partial(location), .create)
+                discard = { FileSystem.discard(path + ".part") }
+                return file
+            }
         } catch {
             throw Self.unwritable(path, error)
-        }
-        trap = SignalTrap { _ in
-            FileSystem.discard(path + ".part")
-            Output.endAtOnce()
         }
     }
 
