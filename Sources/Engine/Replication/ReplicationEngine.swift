@@ -229,7 +229,7 @@ public final class ReplicationEngine {
         guard message.source == ReplicaID(node.number), !replica.isRestoring else { return }
         if case .timeoutNow = message.body,
             !eligibility.isEligible || !replica.machine.canLead
-                || replica.recordCondition == .damaged
+                || replica.recordCondition == .damaged || logThrottle.preventsLeading(replica)
         {
             return replica.raft.decline(message)
         }
@@ -320,6 +320,7 @@ extension ReplicationEngine {
         snapshotInstaller.tick(replica)
         snapshotSender.tick(replica)
         if replica.snapshots.isSaving { logThrottle.recount(replica) }
+        if logThrottle.preventsLeading(replica) { transfers.yield(replica, reason: .diskStalled) }
         context.cluster.tick(replica)
         sleep.update(replica)
         if needsStep(replica) { replicas.touch(replica) }

@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletControlPlane
 import MartletController
 import MartletCoordinators
 import MartletEtcdWire
@@ -189,6 +190,20 @@ struct LogThrottleTests {
         }
         #expect(bytes < Self.heldBytesMax * 2 + 10_000)
         #expect(cluster.answer(at: leader, to: 249) == "revision 251")
+        cluster.tick(25)
+        let impaired = cluster[leader].shard.controlPlane.impairments.nodesByGroup
+        #expect(impaired == [.defaultKeyspace: [NodeID(follower)]])
+    }
+
+    @Test(arguments: Fault.allCases) func aThrottledLeaderHandsOver(fault: Fault) {
+        let cluster = makeCluster(nodes: 3)
+        let faulty = cluster.electLeader()
+        let other = cluster.follower(of: faulty)
+        run(cluster, with: fault, at: faulty) {
+            cluster.put("k", ByteSlice(Self.text), at: other, as: $0)
+        }
+        #expect(cluster[faulty].shard.status(.defaultKeyspace)?.isLeader == false)
+        #expect(cluster.answer(at: other, to: 249)?.hasPrefix("revision") == true)
     }
 
     @Test func aFollowerWhoseFlushesFailStopsTakingRecords() throws {

@@ -7,8 +7,8 @@ internal import MartletReplication
 
 /// Tells every node which replicas cannot stand in for another, so that none is stopped that is needed.
 ///
-/// A replica is impaired if it cannot vote, or if it needs records that only other replicas have. Each
-/// shard repeats its list while it is not empty, and a healthy cluster sends none.
+/// A replica is impaired if it cannot vote or append, or if it needs records that only other replicas have.
+/// Each shard repeats its list while it is not empty, and a healthy cluster sends none.
 public final class ImpairmentTracker {
     private struct Report {
         let node: NodeID
@@ -53,10 +53,12 @@ public final class ImpairmentTracker {
         let tick = engine.context.tick
         let lifetime = Limits.ticksBetweenLagChecks * Limits.reportsMissedMax
         if !reports.isEmpty { reports.removeAll { $0.heardAt + lifetime < tick } }
+        if engine.logThrottle.isExceeded { needsCheck = true }
         guard needsCheck, isUrgent || tick.number % UInt64(Limits.ticksBetweenLagChecks) == 0
         else { return }
         let groups = engine.replicas.filter {
             $0.raft.isDamaged && !$0.isArriving || $0.recordCondition == .damaged
+                || engine.logThrottle.isStalled($0)
         }
         .map(\.id)
         // Nothing reaches the peers until they have confirmed this node's disk.

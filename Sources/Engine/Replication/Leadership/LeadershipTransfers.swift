@@ -52,6 +52,14 @@ public final class LeadershipTransfers {
         context.replicas.touch(replica)
     }
 
+    /// Offers a leader's group to its likely successor, at most once per request timeout.
+    func yield(_ replica: Replica, reason: StepDownReason) {
+        guard replica.isLeader, context.tick >= replica.lastTransfer?.deadline ?? .zero,
+            let successor = replica.raft.likelySuccessor
+        else { return }
+        transfer(replica, to: NodeID(successor.number), reason: reason)
+    }
+
     /// Transfers every group that this shard leads to its most up-to-date voter.
     ///
     /// Returns false once nothing is left that a live voter could take. Call it at each tick until then.

@@ -36,6 +36,17 @@ public final class LogThrottle {
     /// Counts this shard's logs together with the node's others; call it before the first step.
     public func share(_ held: HeldLogs) { self.held = held }
 
+    /// Whether some log may have outgrown its share.
+    public var isExceeded: Bool { held.byteCount > context.settings.heldLogBytesMax }
+
+    /// Whether the replica drops appends, so that it cannot stand in for another.
+    public func isStalled(_ replica: Replica) -> Bool { exceedsShare(replica, ofLimits: 3) }
+
+    /// Whether the replica's own snapshots keep it from admitting writes, so that another should lead.
+    func preventsLeading(_ replica: Replica) -> Bool {
+        exceedsShare(replica, ofLimits: 2) && replica.snapshots.isFailing(at: context.tick)
+    }
+
     /// Returns false for a command that must wait for a snapshot.
     func admits(_ payload: ByteSlice, to replica: Replica) -> Bool {
         guard exceedsShare(replica, ofLimits: 2), replica.machine.mayThrottle(payload) else {
@@ -47,8 +58,7 @@ public final class LogThrottle {
 
     /// Returns false for an append that a follower must drop; Raft sends it again.
     func accepts(_ append: AppendEntries, in replica: Replica) -> Bool {
-        guard exceedsShare(replica, ofLimits: 3),
-            append.entries.contains(where: { $0.kind == .command })
+        guard isStalled(replica), append.entries.contains(where: { $0.kind == .command })
         else { return true }
         requestSnapshot(of: replica)
         return false

@@ -80,6 +80,9 @@ public struct SnapshotState {
         }
     }
 
+    /// Whether the last save has failed, or the current one is overdue.
+    func isFailing(at now: Tick) -> Bool { hasFailed || isSaving && now >= savingLog.overdueAt }
+
     /// The memory of the entries that no save is about to free.
     func unfreedLogBytes(at now: Tick) -> Int {
         unsavedLogBytes + (isSaving && now >= savingLog.overdueAt ? savingLog.bytes : 0)
