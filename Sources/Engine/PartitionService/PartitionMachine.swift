@@ -222,6 +222,11 @@ final class PartitionMachine: BulkStateMachine {
         return service.resources.stateMemory.reserve(producer, in: partition, charged: &stateCharge)
     }
 
+    func cancelReservation(of producer: ProducerID) {
+        stateCharge.reservations.cancel(producer)
+        recountState()
+    }
+
     var hasReservations: Bool { !stateCharge.reservations.isEmpty }
 
     func expireReservations() {

@@ -131,6 +131,16 @@ public final class PartitionService {
         return machine.reserve(producer, in: replica)
     }
 
+    /// Takes back one `reserve`, because the partition has not joined the transaction.
+    ///
+    /// - Returns: Nil if this shard has no such partition, and otherwise true.
+    @discardableResult
+    public func cancelReservation(of producer: ProducerID, in group: GroupID) -> Bool? {
+        guard let machine = table[group]?.machine else { return nil }
+        machine.cancelReservation(of: producer)
+        return true
+    }
+
     public func tick() {
         if engine.context.tick.number % PartitionLimits.reservationTicks == 0 {
             expireReservations()

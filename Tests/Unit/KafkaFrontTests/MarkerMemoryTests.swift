@@ -48,6 +48,29 @@ import Testing
         #expect(try producers[0].write("again", client) == .none)
     }
 
+    @Test(arguments: [Transactor.Age.old, .new])
+    func rejectedProducersKeepNoReservation(age: Transactor.Age) throws {
+        let broker = Broker(partitionStateBytes: Self.limitBytes)
+        broker.shard.propose(.coordinatorsFounded)
+        try broker.create("orders")
+        let client = Client(broker)
+        for number in 0..<16 {
+            var producer = Transactor(ByteSlice("t\(number)"), age)
+            var successor = producer
+            try producer.begin(client)
+            try successor.begin(client)
+            if age == .new {
+                #expect(try producer.write("v", client) != .none)
+            } else {
+                let response: AddPartitionsToTxnResponse =
+                    try client.ask(producer.add("orders"), version: 3)
+                #expect(response.errorCodes == [.producerFenced])
+            }
+        }
+        broker.pass(milliseconds: 200)
+        #expect(usedBytes(broker) == 0)
+    }
+
     @Test func aCoordinatorWithoutAReplicaAsksTheLeader() throws {
         let cluster = BrokerCluster(partitionStateBytes: Self.limitBytes)
         try cluster.prepareOrders(replicas: 1)

@@ -109,6 +109,9 @@ final class TransactionVerifier: RequestHandler {
             if code == .none {
                 propose(batch)
             } else {
+                if batch.append.version.addsPartitionsImplicitly {
+                    shard.partitions.cancelReservation(of: key.producer, in: key.group)
+                }
                 // Later batches may belong to the next transaction, so they get a retriable error.
                 let code =
                     position == 0 ? code.forProduce(batch.append.version) : .notEnoughReplicas

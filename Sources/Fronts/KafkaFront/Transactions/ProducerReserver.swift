@@ -17,8 +17,12 @@ struct ReservationRequest: PeerRequest, Equatable, Sendable {
     let producer: ProducerID
     let groups: [GroupID]
 
+    /// Whether it takes back an earlier request instead.
+    var isCancellation = false
+
     func write(to writer: inout ByteWriter) {
         writer.integer(producer.number)
+        writer.byte(isCancellation ? 1 : 0)
         for group in groups { writer.integer(group.number) }
     }
 }
@@ -26,9 +30,14 @@ struct ReservationRequest: PeerRequest, Equatable, Sendable {
 extension ReservationRequest {
     init(from reader: inout ByteReader) throws(DecodeError) {
         producer = ProducerID(try reader.integer())
+        isCancellation = try reader.byte() != 0
         var groups: [GroupID] = []
         while !reader.isAtEnd { groups.append(GroupID(try reader.integer())) }
         self.groups = groups
+    }
+
+    fileprivate func narrowed(to groups: [GroupID]) -> Self {
+        Self(producer: producer, groups: groups, isCancellation: isCancellation)
     }
 }
 
@@ -51,13 +60,20 @@ struct ProducerReserver: RequestHandler {
             guard !results.contains(false) else { return completion(false) }
             let remote = zip(request.groups, results).filter { $1 == nil }.map(\.0)
             guard !remote.isEmpty else { return completion(true) }
-            let rest = ReservationRequest(producer: request.producer, groups: remote)
+            let rest = request.narrowed(to: remote)
             context.router.call(
                 .home,
                 { ProducerReserver(context: $0.context).askLeaders(rest, completion: $1) },
                 completion: completion
             )
         }
+    }
+
+    /// Frees what `reserve` has charged, after the partitions have not joined the transaction.
+    func cancel(_ request: ReservationRequest) {
+        var cancellation = request
+        cancellation.isCancellation = true
+        reserve(cancellation) { _ in }
     }
 
     func serve(
@@ -74,11 +90,14 @@ struct ProducerReserver: RequestHandler {
     ) {
         context.router.scatter(
             request.groups.map(Target.init),
-            { [producer = request.producer] front, targets, completion in
+            { front, targets, completion in
                 let partitions = front.context.shard.partitions
-                completion(
-                    targets.map { $0.group.flatMap { partitions.reserve(producer, in: $0) } }
-                )
+                let change = { (group: GroupID) in
+                    request.isCancellation
+                        ? partitions.cancelReservation(of: request.producer, in: group)
+                        : partitions.reserve(request.producer, in: group)
+                }
+                completion(targets.map { $0.group.flatMap(change) })
             },
             completion: completion
         )
@@ -95,8 +114,7 @@ struct ProducerReserver: RequestHandler {
             completion(!$0.contains(false))
         }
         for (slot, leader) in groupsByLeader.keys.sorted().enumerated() {
-            let groups = groupsByLeader[leader] ?? []
-            let part = ReservationRequest(producer: request.producer, groups: groups)
+            let part = request.narrowed(to: groupsByLeader[leader] ?? [])
             context.peers.call(part, at: leader) { results.set($0?.hasRoom ?? true, at: slot) }
         }
     }

@@ -135,10 +135,15 @@ struct TransactionHandler: RequestHandler {
             producer: ProducerID(transaction.producerID),
             groups: transaction.verifyOnly ? [] : places.compactMap(context.group)
         )
-        ProducerReserver(context: context).reserve(reservation) { hasRoom in
-            // Unlike KAFKA_STORAGE_ERROR, this code makes every client retry this request.
-            guard hasRoom else { return completion(places.map { _ in .coordinatorLoadInProgress }) }
+        let reserver = ProducerReserver(context: context)
+        reserver.reserve(reservation) { hasRoom in
+            guard hasRoom else {
+                reserver.cancel(reservation)
+                // Unlike KAFKA_STORAGE_ERROR, this code makes every client retry this request.
+                return completion(places.map { _ in .coordinatorLoadInProgress })
+            }
             coordinators.peers.serve(peerRequest) { response in
+                if !response.codes.contains(.none) { reserver.cancel(reservation) }
                 completion(response.codes.map { $0.ofProducer(call, fencedSince: 2) })
             }
         }
