@@ -6,6 +6,9 @@ internal import MartletValueFiles
 ///
 /// A shard may exceed its share while the node has room. The budget is checked at each tick.
 final class ValueCache {
+    /// The keyspaces that may keep `unflushedBytesMin` each, however small the budget is.
+    private static let tailsMin = 16
+
     let reads = ReadCount()
     var counters = ValueUsage()
 
@@ -84,9 +87,18 @@ final class ValueCache {
         }
     }
 
-    /// Keyspaces with far less than the average are spared.
+    /// Keyspaces with far less than the average are spared, and so are small tails while they are few.
     private var flushedBytesMin: Int {
-        max(1, settings.unflushedBytesMin, footprint.unflushedBytes / max(1, members.count) / 2)
+        let count = max(1, members.count)
+        let tails = max(
+            settings.cacheBytes / 4 / shardCount,
+            Self.tailsMin * settings.unflushedBytesMin
+        )
+        return max(
+            1,
+            min(settings.unflushedBytesMin, tails / count),
+            footprint.unflushedBytes / count / 2
+        )
     }
 
     /// Flushes begin at half of the budget, so that the other half takes the writes that arrive meanwhile.
