@@ -112,7 +112,7 @@ extension Limits {
     static let accessEntriesMax = 100_000
 
     /// The entries that a tenant may have although others have reached the cluster's limit.
-    static let accessEntriesGuaranteed = 100
+    public static let accessEntriesGuaranteed = 100
 
     /// A user's ended sessions that are remembered singly, and likewise its tokens.
     static let logoutsOfUserMax = 100

@@ -200,8 +200,14 @@ final class MetadataShares {
         case .settingBytes: return ofMemory(.topicSettings)
         case .groupSettingBytes: return ofMemory(.groupSettings)
         case .userBytes: return ofMemory(.users)
-        case .revocationBytes: return ofMemory(.revocations)
-        case .logoutBytes: return ofMemory(.logouts)
+        case .revocationBytes, .logoutBytes:
+            let isLogout = resource == .logoutBytes
+            let count = tenant.access.revocations.count { ($0.user != nil) == isLogout }
+            // Other tenants must not keep one from revoking its first credentials.
+            if !tenant.isDefault, count < ControllerLimits.accessEntriesGuaranteed {
+                return (0, 0, Int(Int32.max))
+            }
+            return ofMemory(isLogout ? .logouts : .revocations)
         case .replicas:
             let unlimited = Int(Int32.max)
             let unplaced = keyspaces.unplacedCount * image.members.count
