@@ -4,7 +4,7 @@ public import MartletController
 /// Limits the jobs that each tenant has in a shared queue, such as the workers'; it lives on one shard.
 ///
 /// A tenant's further jobs wait here, in order, so that another tenant's job finds only a few ahead of it.
-/// Every holder may run at least one job, and a sole tenant any number.
+/// Every holder may run at least one job, and a sole tenant any number unless `limitsSoleTenant`.
 public final class JobGate {
     /// Starts a job and returns true, or returns false if the job is no longer wanted.
     public typealias Start = () -> Bool
@@ -12,13 +12,17 @@ public final class JobGate {
     /// The waiting jobs of one holder at which ``isFull(for:)`` becomes true.
     static let waitingMax = 1_024
 
+    private let limitsSoleTenant: Bool
     private var running: BudgetTally
     private var waiting: [BudgetHolder: Deque<Start>] = [:]
 
     /// The holders whose jobs are being started; a job that ends at once must not recurse.
     private var starting: Set<BudgetHolder> = []
 
-    public init(limit: Int) { running = BudgetTally(limit: limit) }
+    public init(limit: Int, limitsSoleTenant: Bool = false) {
+        running = BudgetTally(limit: limit)
+        self.limitsSoleTenant = limitsSoleTenant
+    }
 
     /// Whether so many of the holder's jobs wait that new work should be rejected.
     public func isFull(for holder: BudgetHolder) -> Bool {
@@ -27,7 +31,7 @@ public final class JobGate {
 
     /// Calls `start` now or later; a job that has started must be ended by ``finish(for:)``.
     public func submit(for holder: BudgetHolder, _ start: @escaping Start) {
-        guard holder != .soleTenant else {
+        guard holder != .soleTenant || limitsSoleTenant else {
             _ = start()
             return
         }
@@ -37,7 +41,7 @@ public final class JobGate {
     }
 
     public func finish(for holder: BudgetHolder) {
-        guard holder != .soleTenant else { return }
+        guard holder != .soleTenant || limitsSoleTenant else { return }
         running.add(-1, for: holder)
         startJobs(of: holder)
     }

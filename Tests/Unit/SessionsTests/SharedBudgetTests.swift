@@ -41,6 +41,20 @@ import Testing
         #expect(started == [0, 1, 5, 3])
     }
 
+    @Test func aGateCanLimitASoleTenant() {
+        let gate = JobGate(limit: 4, limitsSoleTenant: true)
+        var startedCount = 0
+        for _ in 0..<10 {
+            gate.submit(for: .soleTenant) {
+                startedCount += 1
+                return true
+            }
+        }
+        #expect(startedCount == 4)
+        gate.finish(for: .soleTenant)
+        #expect(startedCount == 5)
+    }
+
     @Test func aGroupIDCannotChargeAnotherTenant() {
         let tenants = [TenantID.default, TenantID(7), TenantID(4_321)]
         let forged = TenantID(9).qualify(id: "1")

@@ -140,7 +140,9 @@ final class ActiveCalls {
 
     let pacer: ResponsePacer
     private let workerGate = JobGate(limit: Limits.sharedJobsMax)
-    private let readerGate = JobGate(limit: Limits.sharedJobsMax)
+
+    /// Each job holds the values that it has read until the shard takes them.
+    private let readerGate = JobGate(limit: Limits.sharedJobsMax, limitsSoleTenant: true)
     private let connections: ConnectionRegistry
     private var entries = SlotTable<Entry>()
     private var jobs = SlotMap<ShardContext.Job>()
