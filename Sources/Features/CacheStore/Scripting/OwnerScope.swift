@@ -22,17 +22,13 @@ public protocol ScriptReach {
 final class OwnerScope: ScriptScope {
     private static let undoBytesMax = 64 << 20
 
-    /// Up to this many keys are searched without hashing.
-    private static let shortListMax = 8
-
     private let store: Store
     private let tenant: TenantID
     private let now: Int64
     private let isBacked: Bool
     private let reach: (any ScriptReach)?
     private let savepoint: Savepoint
-    private var declared: [KeyAccess] = []
-    private var index: Set<CacheKey> = []
+    private var declared = KeySet()
     private var hasFlushed = false
 
     /// The database that was last found to be wholly within reach.
@@ -59,19 +55,19 @@ final class OwnerScope: ScriptScope {
 
     func begin(_ operation: Operation) throws(CommandError) {
         guard !needsKeys else { throw miss() }
-        declared = operation.uses
         if operation.isScript {
-            index = declared.count > Self.shortListMax ? Set(operation.keys) : []
+            declared = KeySet(operation.keys)
         } else if operation.isWrite {
             if operation.isOnPartition { hasFlushed = true }
-            for (key, access) in declared where access.contains(.write) { save(key) }
+            for (key, access) in operation.uses where access.contains(.write) { save(key) }
         }
     }
 
     func admit(_ command: Command, _ access: Command.Access, on key: CacheKey) throws(CommandError)
     {
-        let isDeclared = index.isEmpty ? declared.contains { $0.key == key } : index.contains(key)
-        guard !needsKeys, isDeclared || reach?.includes(key, access) == true else { throw miss() }
+        guard !needsKeys, declared.contains(key) || reach?.includes(key, access) == true else {
+            throw miss()
+        }
         if isBacked, command.isOnCollection { throw .collectionOnBackedKey }
         if access.contains(.write) { save(key) }
     }

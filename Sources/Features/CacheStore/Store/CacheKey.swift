@@ -49,6 +49,11 @@ public struct CacheKey: Sendable, Hashable {
         (database, bytes) < (other.database, other.bytes)
     }
 
+    public static func == (left: CacheKey, right: CacheKey) -> Bool {
+        left.hash == right.hash && left.partition == right.partition
+            && left.database == right.database && left.bytes == right.bytes
+    }
+
     public func hash(into hasher: inout Hasher) { hasher.combine(hash) }
 
     /// One database, or all for nil.

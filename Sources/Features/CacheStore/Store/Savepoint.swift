@@ -3,19 +3,15 @@ internal import MartletController
 
 /// Lets the changes to some keys be undone, at a cost that does not depend on the size of their values.
 final class Savepoint {
-    /// Up to this many keys are searched without hashing.
-    private static let shortListMax = 8
-
     private let store: Store
     private let tenant: TenantID
     private let now: Int64
     private let undoBytesMax: Int
 
-    /// `version` is present for a key under `WATCH`.
-    private var saved: [(key: CacheKey, entry: Entry?, version: Int64?)] = []
+    private var saved = KeySet()
 
-    /// The keys of `saved` beyond the first `shortListMax`.
-    private var index: Set<CacheKey> = []
+    /// What each key of `saved` held; `version` is present for a key under `WATCH`.
+    private var states: [(entry: Entry?, version: Int64?)] = []
 
     /// Nil until a collection is saved.
     private var undoLog: UndoLog?
@@ -37,15 +33,13 @@ final class Savepoint {
 
     /// Precedes each write to the key.
     func save(_ key: CacheKey) {
-        guard canRollBack, !index.contains(key),
-            !saved.prefix(Self.shortListMax).contains(where: { $0.key == key })
-        else { return }
+        guard canRollBack, !saved.contains(key) else { return }
         let key = key.compacted
         let (entry, version) = store.withKey(key, of: tenant, now: now) {
             ($0.entry, $0.space.version(of: key.hash))
         }
-        if saved.count >= Self.shortListMax { index.insert(key) }
-        saved.append((key, entry, version))
+        saved.insert(key)
+        states.append((entry, version))
         guard let container = entry?.container else { return }
         undoLog = undoLog ?? UndoLog(bytesMax: undoBytesMax)
         undoLog?.track(container)
@@ -53,16 +47,15 @@ final class Savepoint {
 
     /// Restores the saved keys; it needs `canRollBack`.
     func rollBack() {
-        let saved = saved.sorted { $0.key.precedes($1.key) }
         // The keys let go of their containers but keep their positions, on which scans rely.
-        for (key, _, _) in saved {
+        for key in saved.keys {
             store.withKey(key, of: tenant, now: now) { slot in
                 if slot.exists { slot.set(.empty, expiresAt: 0) }
             }
         }
         undoLog?.undo()
         undoLog = nil
-        for (key, entry, version) in saved {
+        for (key, (entry, version)) in zip(saved.keys, states) {
             store.withKey(key, of: tenant, now: now) { slot in
                 if let entry {
                     slot.set(entry.value, container: entry.container, expiresAt: entry.expiresAt)
