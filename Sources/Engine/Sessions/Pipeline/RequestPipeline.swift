@@ -84,6 +84,11 @@ public final class RequestPipeline {
         return .throttled(nanoseconds: wait)
     }
 
+    /// Whether no rate quota or overload can delay the caller until the shard turns to other work.
+    ///
+    /// A front may then admit the first of several pipelined requests, and charge the others together.
+    public func isUnlimited(_ identity: Identity) -> Bool { quotas.isUnlimited(identity) }
+
     /// Why a request that has waited may no longer take effect; nil if it may.
     ///
     /// `isAllowed` applies the request's policy to the caller's current permissions. `whileCatchingUp` is

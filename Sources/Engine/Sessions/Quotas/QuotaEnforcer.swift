@@ -144,6 +144,14 @@ public final class QuotaEnforcer {
         return wait
     }
 
+    func isUnlimited(_ identity: Identity) -> Bool {
+        !shedder.isShedding
+            && caller(identity).limited.allSatisfy { _, quotas in
+                quotas[.requestsPerSecond] == nil && quotas[.readBytesPerSecond] == nil
+                    && quotas[.writeBytesPerSecond] == nil
+            }
+    }
+
     /// Charges work that is done regardless of the quotas.
     func charge(
         _ identity: Identity,

@@ -103,8 +103,9 @@ final class Interpreter {
         return access.refresh(at: now) || !isReady
     }
 
-    /// Charges the time since `beginBurst` to the tenant.
+    /// Charges the commands and the time since `beginBurst` to the tenant.
     func endBurst() {
+        access.settle()
         if case .tenant(let tenant) = access.holder {
             node.chargeTime(since: now.instant, to: tenant)
         }

@@ -30,6 +30,9 @@ final class SessionAccess {
     private var permit: QuotaPermit?
     private var checkedVersion: UInt64?
 
+    /// What the commands of this burst have yet to pay; nil if the next one has to pass all checks.
+    private var unpaid: (requests: Int, writtenBytes: Int)?
+
     init(_ front: CacheFront, listener: CacheListener, host: String) {
         self.front = front
         self.listener = listener
@@ -45,6 +48,7 @@ final class SessionAccess {
     var smallBytes: Int { holder == .soleTenant ? Limits.smallConnectionBytes : Limits.outputBytes }
 
     func begin(_ new: Identity) {
+        settle()
         if new != identity { permit = nil }
         identity = new
         tracked?.note(new)
@@ -67,23 +71,38 @@ final class SessionAccess {
         return login.error == nil
     }
 
-    /// Admits and charges a command, whose keys are authorized when it executes.
+    /// Admits and charges a command, whose keys are authorized when it executes; `settle` must end the burst.
+    ///
+    /// The metadata cannot change during a burst. So unless a rate quota or overload limits the caller,
+    /// the commands after the first would get the same answer, and are only counted.
     func admit(
         _ command: Command,
         _ transfer: Transfer,
         returnsData: @autoclosure () -> Bool
     ) -> RequestRejection? {
-        var cost = RequestCost(.interactive, transfer)
-        if command == .flushdb || command == .flushall {
-            cost.audit = .certain(isClusterAdmin: permissions?.isClusterAdmin == true)
+        let isFlush = command == .flushdb || command == .flushall
+        if unpaid != nil, !isFlush {
+            unpaid?.requests += 1
+            if case .write(let byteCount) = transfer { unpaid?.writtenBytes += byteCount }
+            return nil
         }
-        return pipeline.admit(
+        var cost = RequestCost(.interactive, transfer)
+        if isFlush { cost.audit = .certain(isClusterAdmin: permissions?.isClusterAdmin == true) }
+        let rejection = pipeline.admit(
             identity,
             login,
             cost,
             returnsData: returnsData(),
             hasConnection: { claimConnection() }
         )
+        if rejection == nil, unpaid == nil, pipeline.isUnlimited(identity) { unpaid = (0, 0) }
+        return rejection
+    }
+
+    /// Charges the commands that were only counted, and has the next one checked in full.
+    func settle() {
+        guard let (requests, writtenBytes) = unpaid.take() else { return }
+        charge(Surcharge(requests: requests, writtenBytes: writtenBytes))
     }
 
     /// Why commands that have waited may not be sent to their owners now.
