@@ -21,7 +21,7 @@ enum Limits {
     /// Without tenants, a connection that holds less is never closed for exceeding the buffer budget.
     static let smallConnectionBytes = 1 << 20
 
-    /// Commands of one connection that run before the shard's other work does.
+    /// Commands of one connection, or runs of `PlainCommands`, before the shard does its other work.
     static let commandsPerBurst = 4_096
 
     /// The time after which a burst of costly commands ends early.

@@ -11,7 +11,6 @@ final class EntryTable {
 
     /// The index, with linear probing: an entry's hash above its position plus one, or zero.
     private var slots: [UInt64] = []
-    private var entryBytes = 0
     private(set) var expiringCount = 0
 
     /// Gets the changes by name.
@@ -20,7 +19,11 @@ final class EntryTable {
     var count: Int { entries.count }
 
     /// All memory that the table holds.
-    var byteCount: Int { Self.objectBytes + entryBytes + entries.heapBytes + slots.heapBytes }
+    var byteCount: Int { Self.objectBytes + entryBytes + arrayBytes }
+    private var entryBytes = 0
+
+    /// The size of `entries` and `slots`; reading their capacities would cost each command two cache misses.
+    private var arrayBytes = 0
 
     func position(of key: CacheKey) -> Int? {
         guard !slots.isEmpty else { return nil }
@@ -28,7 +31,7 @@ final class EntryTable {
         while case let content = slots[slot], content != 0 {
             if Self.hash(in: content) == key.hash {
                 let position = Int(UInt32(truncatingIfNeeded: content)) - 1
-                if entries[position].key == key.bytes { return position }
+                if entries[position].hasKey(key.bytes) { return position }
             }
             slot = next(slot)
         }
@@ -42,6 +45,7 @@ final class EntryTable {
         place(Self.content(entry.hash, count))
         account(for: entry, 1)
         entries.append(entry)
+        measureArrays()
         return count - 1
     }
 
@@ -65,6 +69,7 @@ final class EntryTable {
             entries.swapAt(position, last)
         }
         entries.removeLast()
+        defer { measureArrays() }
         if slots.count > 8, count < slots.count / 8 { resizeIndex(to: slots.count / 2) }
         guard entries.capacity > 8, count < entries.capacity / 3 else { return }
         var smaller: [Entry] = []
@@ -86,6 +91,7 @@ final class EntryTable {
     /// Frees up to `limit` entries of a table that will not be used again, and passes on their containers.
     func dismantle(_ limit: Int, nested: (Container) -> Void) {
         slots = []
+        measureArrays()
         for _ in 0..<min(limit, count) {
             let entry = entries.removeLast()
             account(for: entry, -1)
@@ -98,6 +104,8 @@ final class EntryTable {
         let end = cursor == 0 ? count : min(count, Int(clamping: cursor))
         return max(0, end - limit)..<end
     }
+
+    private func measureArrays() { arrayBytes = entries.heapBytes + slots.heapBytes }
 
     private func account(for entry: borrowing Entry, _ sign: Int) {
         entryBytes += sign * entry.heapBytes

@@ -195,7 +195,11 @@ public final class CacheSession: ProtocolSession, CommandSource {
             return .quits
         }
         let (progress, isConsumed) = interpreter.handle(parser.request)
-        if isConsumed { parser.consume() }
+        guard isConsumed else { return progress }
+        parser.consume()
+        if progress == .proceeded, parser.bufferedBytes > 0 {
+            interpreter.executePlainCommands(from: &parser)
+        }
         return progress
     }
 

@@ -162,6 +162,27 @@ final class Interpreter {
         }
     }
 
+    /// Executes some of the plain commands that follow a handled request, if the burst has been admitted.
+    func executePlainCommands(from parser: inout RequestParser) {
+        guard round == nil, !transaction.isOpen, access.isAdmittedForBurst, let routing,
+            let meter = client.meter, front.hasIsolationLevel
+        else { return }
+        let (front, access, store) = (front, access, front.view)
+        let formerBytes = store.generatedBytes
+        PlainCommands(
+            routing: routing,
+            tenant: access.identity.tenant,
+            database: client.database,
+            now: now,
+            access: access.isUnrestricted ? nil : access
+        ).execute(from: &parser, on: store, under: node.state, into: &output) { command, size in
+            front.counters.commands[Int(command.rawValue)] += 1
+            meter.count(command, byteCount: size)
+            access.count(writing: command.signature.access.contains(.write) ? size : 0)
+        }
+        access.charge(Surcharge(writtenBytes: store.generatedBytes &- formerBytes))
+    }
+
     /// Writes the replies that are ready, and sends the operations that have none yet.
     func continueRound() -> Progress {
         guard let round, case .ready = round.phase else { return .blocked }

@@ -81,9 +81,8 @@ final class SessionAccess {
         returnsData: @autoclosure () -> Bool
     ) -> RequestRejection? {
         let isFlush = command == .flushdb || command == .flushall
-        if unpaid != nil, !isFlush {
-            unpaid?.requests += 1
-            if case .write(let byteCount) = transfer { unpaid?.writtenBytes += byteCount }
+        if isAdmittedForBurst, !isFlush {
+            if case .write(let byteCount) = transfer { count(writing: byteCount) } else { count() }
             return nil
         }
         var cost = RequestCost(.interactive, transfer)
@@ -97,6 +96,13 @@ final class SessionAccess {
         )
         if rejection == nil, unpaid == nil, pipeline.isUnlimited(identity) { unpaid = (0, 0) }
         return rejection
+    }
+
+    var isAdmittedForBurst: Bool { unpaid != nil }
+
+    /// Adds a command to the burst's charge; it needs `isAdmittedForBurst`.
+    func count(writing byteCount: Int = 0) {
+        unpaid = unpaid.map { ($0.requests + 1, $0.writtenBytes + byteCount) }
     }
 
     /// Charges the commands that were only counted, and has the next one checked in full.
