@@ -39,6 +39,9 @@ public final class CacheFront: ProtocolFront {
     /// The sessions that continue at the next tick.
     private var sleepers: [UInt64] = []
 
+    /// What else runs at the next tick.
+    private var postponed: [() -> Void] = []
+
     /// When to close the sessions that are not read until their clients read, which they may never do.
     private var stallDeadlines: [UInt64: Instant] = [:]
 
@@ -80,6 +83,7 @@ public final class CacheFront: ProtocolFront {
             node.expireLocks(alive: reachableMembers)
             storage.tick(context.shard, node, at: now)
         }
+        for body in exchange(&postponed, with: []) { body() }
         guard !sessions.isEmpty || node.settings.holdsPartitions else { return }
         if reviewedVersion != context.shard.metadataVersion {
             reviewedVersion = context.shard.metadataVersion
@@ -160,6 +164,8 @@ public final class CacheFront: ProtocolFront {
     func endStall(of number: UInt64) { stallDeadlines[number] = nil }
 
     func wakeAtNextTick(_ number: UInt64) { sleepers.append(number) }
+
+    func atNextTick(_ body: @escaping () -> Void) { postponed.append(body) }
 
     /// Keeps a lease for a while, which a node without a cache listener does only for the admin API.
     func noteInternalUse() { keeper?.noteUse() }

@@ -63,12 +63,18 @@ final class Coordination {
         }
     }
 
+    /// A step that keeps its shard for this long delays the renewal of leases, perhaps on other nodes too.
+    private static let longStepNanoseconds = PartitionLeases.leaseNanoseconds / 6
+
     private let front: CacheFront
     private let coordinator: Coordinator
     private let tenant: TenantID
     private let completion: (Coordinator.Outcome) -> Void
     private var results: [BatchResult] = []
     private var awaitedCount = 0
+
+    /// When the leases that a long step may have interrupted will have been renewed.
+    private var recoveredAt = Instant.zero
 
     init(
         _ coordinator: Coordinator,
@@ -97,15 +103,31 @@ final class Coordination {
         }
         results = batches.map { _ in .unknown }
         awaitedCount = batches.count + 1
-        for (index, (node, batch)) in batches.enumerated() {
-            front.submit(batch, to: node) { [self] result in
-                results[index] = result
-                awaitedCount -= 1
-                if awaitedCount == 0 { advance() }
-            }
-        }
+        noteStep(since: now.instant)
+        for (index, (node, batch)) in batches.enumerated() { submit(batch, to: node, as: index) }
+        noteStep(since: now.instant)
         awaitedCount -= 1
         // Steps that need no other node would otherwise keep the shard, and grow the stack.
         if awaitedCount == 0 { front.yield(then: advance) }
+    }
+
+    private func noteStep(since start: Instant) {
+        let end = front.node.now().instant
+        guard end >= start + Self.longStepNanoseconds else { return }
+        recoveredAt = end + PartitionLeases.leaseNanoseconds
+    }
+
+    /// An owner that rejects a batch keeps its lock, so the unit need not fail when others have written.
+    private func submit(_ batch: Batch, to node: NodeID, as index: Int) {
+        front.submit(batch, to: node) { [self] result in
+            if result == .rejected, batch.lock?.action == .execute || batch.lock?.action == .finish,
+                front.node.now().instant < recoveredAt
+            {
+                return front.atNextTick { self.submit(batch, to: node, as: index) }
+            }
+            results[index] = result
+            awaitedCount -= 1
+            if awaitedCount == 0 { advance() }
+        }
     }
 }
