@@ -10,6 +10,8 @@ public struct Request: Sendable {
     var ranges: [Range<Int>] = []
 
     public init(_ arguments: [ByteSlice] = []) {
+        ranges.reserveCapacity(arguments.count)
+        bytes.reserveCapacity(arguments.reduce(0) { $0 + $1.count })
         for argument in arguments {
             ranges.append(bytes.count..<bytes.count + argument.count)
             bytes.append(slice: argument)

@@ -34,7 +34,9 @@ def test_each_login_of_a_pipeline_has_its_own_keys_and_bill(tenants):
     write, size = ["SET", "k", "v"], len(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv")
     commands = [*[write] * 30, auth(second), *[["GET", "k"]] * 20, ["RESET"], write, write]
     with RawConnection.of(first) as connection:
-        assert codes(connection.pipeline(commands)) == [b"OK"] * 31 + [b"-1"] * 20 + [b"RESET"] + [b"NOAUTH"] * 2
+        assert (
+            codes(connection.pipeline(commands)) == [b"OK"] * 31 + [b"-1"] * 20 + [b"RESET"] + [b"NOAUTH"] * 2
+        )
     for name, requests, written in (("first", 30, 30 * size), ("second", 20, 0)):
         wanted = {"requests": requests, "bytes_in": written}
         wait_until(lambda name=name, wanted=wanted: usage(tenants, name) == wanted, f"{name} to pay {wanted}")
@@ -86,7 +88,7 @@ def test_acls_and_revocations_apply_to_each_command_of_a_pipeline(tenants):
     ],
 )
 def test_a_new_rate_quota_delays_the_pipelines_of_an_open_connection(tenants, quota, command):
-    """The pipeline uses 1.6 s of its quota, which has saved up 1 s. Replies are charged in steps of 64 KiB."""
+    """The pipeline uses 1.6 s of its quota, which has saved up 1 s."""
     name = quota.partition("=")[0]
     with RawConnection.of(tenants.create_tenant(name)) as connection:
         connection.pipeline([["SET", "k", "x" * 1_000]] * 3)

@@ -100,8 +100,15 @@ def test_random_commands_on_large_keys_give_the_replies_of_valkey(addresses, cac
                 assert comparable(words, replies[0]) == comparable(words, replies[1]), (words, part)
 
 
-@pytest.mark.parametrize("size", SIZES)
-@pytest.mark.parametrize("step", [1, 1_000])
+@pytest.mark.parametrize(
+    ("size", "step"),
+    [
+        (300, 1),
+        (300, 1_000),
+        pytest.param(30_000, 1, marks=pytest.mark.long),
+        pytest.param(100_000, 1_000, marks=pytest.mark.long),
+    ],
+)
 def test_a_tag_invalidates_all_its_pages(cache, size, step):
     pages = fill(cache, "page:{}", ["html"] * size)
     cache.sadd("tag:menu", *pages, "page:expired")
@@ -130,11 +137,28 @@ def test_a_script_follows_an_index(cache, size):
     assert cache.eval(script, 1, "basket") == 25 * size
 
 
-def test_a_script_follows_a_chain(cache):
-    fill(cache, "link:{}", range(1, 71))
+@pytest.mark.parametrize("size", [70, pytest.param(1_000, marks=pytest.mark.long)])
+def test_a_script_follows_a_chain(cache, size):
+    fill(cache, "link:{}", range(1, size + 1))
     script = "local at = 0 while true do at = redis.call('get', 'link:' .. at) or error('end ' .. at) end"
-    with pytest.raises(redis.ResponseError, match="end 70"):
+    with pytest.raises(redis.ResponseError, match=f"end {size}"):
         cache.eval(script, 0)
+
+
+@pytest.mark.long
+def test_a_longer_chain_needs_one_node(addresses, cache):
+    script = """local at = 0
+    while redis.call('set', 'last', at) and redis.call('exists', ARGV[1] .. at) == 1 do
+        at = redis.call('get', ARGV[1] .. at)
+    end
+    return at"""
+    fill(cache, "link:{}", range(1, 2_001))
+    if len(addresses) > 1:
+        with pytest.raises(redis.ResponseError, match=r"not executed.*one hash tag"):
+            cache.eval(script, 0, "link:")
+        assert not cache.exists("last")
+    fill(cache, "{{t}}link:{}", range(1, 2_001))
+    assert cache.eval(script.replace("'last'", "KEYS[1]"), 1, "{t}last", "{t}link:") == b"2000"
 
 
 @pytest.mark.parametrize("size", SIZES)

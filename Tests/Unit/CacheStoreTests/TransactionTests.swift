@@ -30,6 +30,9 @@ private final class Cluster: CoordinatorContext {
     /// The size of the batches and of their replies so far.
     private(set) var sentBytes = 0
 
+    /// The commands that scripts have called, in all their runs.
+    private(set) var callCount = 0
+
     /// The write-through prefix of all keys, if any.
     var prefix: Int?
     private(set) var ownership = CacheOwnership()
@@ -60,7 +63,8 @@ private final class Cluster: CoordinatorContext {
     func isWriteThrough(prefix: Int) -> Bool { true }
     func permissions(on key: CacheKey) -> Command.Access { [.read, .write] }
     func denial(of command: Command, _ access: Command.Access, on key: CacheKey) -> CommandError? {
-        nil
+        callCount += 1
+        return nil
     }
     func hold(_ byteCount: Int) -> Bool { true }
     func mayList(_ key: CacheKey) -> Bool { true }
@@ -120,6 +124,9 @@ private final class Cluster: CoordinatorContext {
         guard case .replies(let replies) = finished.last?.outcome else { return [] }
         return replies.map(\.decoded)
     }
+
+    /// Lets the time pass in which a unit must be ready to commit, while its locks remain.
+    func passDeadline() { now = now + LockTable.holdNanoseconds * 8 / 10 }
 
     func evict(_ name: ByteSlice) {
         for store in stores {
@@ -201,6 +208,14 @@ private final class Cluster: CoordinatorContext {
 
 @Suite struct TransactionTests {
     private let keys = (0..<8).map { "key\($0)" }
+    private let followChain = """
+        local at = 0
+        while true do
+            local link = redis.call('get', 'link:' .. at)
+            if not link then return at end
+            at = link
+        end
+        """
 
     /// Every writer gives all keys one value, so a reader may find some lost but never two values.
     @Test(arguments: [false, true]) func readersNeverSeeHalfATransaction(hasFaults: Bool) throws {
@@ -287,6 +302,46 @@ private final class Cluster: CoordinatorContext {
         #expect(try cluster.run(["exists", "set"]) == [.integer(0)])
     }
 
+    @Test func eachRunFollowsAChainOnce() throws {
+        let cluster = try chain(of: 100)
+        #expect(try cluster.run(["eval", followChain, "0"]) == [.bulk("100")])
+        #expect(cluster.callCount < 100 * 100 * 7 / 10)
+    }
+
+    @Test func aLoopMayReadEachKeySeveralTimes() throws {
+        let cluster = try chain(of: 200)
+        let script = """
+            local sum = 0
+            for at = 0, 199 do for _ = 1, 3 do sum = sum + redis.call('get', 'link:' .. at) end end
+            return sum
+            """
+        #expect(try cluster.run(["eval", script, "0"]) == [.integer(60_300)])
+        #expect(cluster.callCount < 3 * 600)
+    }
+
+    @Test func aSearchForAnAbsentKeyEnds() throws {
+        let cluster = try chain(of: 10)
+        let script =
+            "local at = 0 while redis.call('exists', 'link:' .. at) == 1 do at = at + 1 end return at"
+        #expect(try cluster.run(["eval", script, "0"]) == [.integer(10)])
+        #expect(cluster.callCount < 3_000)
+    }
+
+    @Test(arguments: [3, 50]) func onlyASlowScriptIsBlamedForBeingLate(links: Int) throws {
+        let cluster = try chain(of: 100)
+        cluster.start([["eval", "redis.call('set', 'new', 1) " + followChain, "0"]])
+        while cluster.callCount < links * links { try cluster.step() }
+        cluster.passDeadline()
+        while !cluster.isIdle { try cluster.step() }
+        let outcome = try #require(cluster.finished.last).outcome
+        if case .failed(let error) = outcome {
+            #expect(links == 50 && error.text.contains("more than 7 s"))
+        } else {
+            #expect(links == 3 && outcome == .rejected)
+        }
+        #expect(try cluster.run(["exists", "new"]) == [.integer(0)])
+    }
+
     @Test(arguments: [false, true]) func aJointCommitIsAcknowledgedOnlyUnderAllLocks(
         locksExpire: Bool
     ) throws {
@@ -302,6 +357,14 @@ private final class Cluster: CoordinatorContext {
         } else {
             #expect(locksExpire && outcome == .unknown)
         }
+    }
+
+    /// A cluster in which `link:0` holds 1, `link:1` holds 2, and so on.
+    private func chain(of count: Int) throws -> Cluster {
+        let cluster = Cluster(seed: 1, hasFaults: false)
+        cluster.start((0..<count).map { ["set", "link:\($0)", "\($0 + 1)"] })
+        while !cluster.isIdle { try cluster.step() }
+        return cluster
     }
 
     private func transaction(_ kind: Int, value: String) -> [[String]] {

@@ -72,7 +72,7 @@ public final class Coordinator {
     }
 
     /// No write begins later than this after the start, when the first lock may be about to expire.
-    private static let preparationNanoseconds = LockTable.holdNanoseconds * 7 / 10
+    fileprivate static let preparationNanoseconds = LockTable.holdNanoseconds * 7 / 10
 
     /// Locks that were all granted within this time have been held together, as none expires sooner.
     private static let overlapNanoseconds = LockTable.graceNanoseconds / 2
@@ -189,11 +189,12 @@ public final class Coordinator {
             try fetch(for: workspace)
         case .fetching(let workspace):
             if let error = exchange.firstError { throw error }
+            guard !isLate else { return try giveUp() }
             // Many units can get this far before the first of them has been charged for its script.
             let isCostly = workspace.isCostly || exchange.replyBytes > Batch.softReplyBytes
-            guard !isLate, isCostly || !context.isThrottled else { return finish(.rejected) }
+            guard isCostly || !context.isThrottled else { return finish(.rejected) }
             try compute(in: workspace, milliseconds: milliseconds)
-        case .announcing: isLate ? finish(.rejected) : executeBacked(mayJoin: true)
+        case .announcing: isLate ? try giveUp() : executeBacked(mayJoin: true)
         case .executingBacked(let guardCount, let isJoint):
             try concludeBacked(afterGuards: guardCount, wasJoint: isJoint, at: now)
         case .confirmingLocks: executeVolatile()
@@ -201,6 +202,12 @@ public final class Coordinator {
             if workspace != nil, let error = exchange.firstError { throw error }
             finish(.replies(checks.map { _ in .passedCheck } + (workspace?.replies ?? replies())))
         }
+    }
+
+    /// Ends a unit that is too late to write; one that is slow by itself would only be so again.
+    private func giveUp() throws(CommandError) {
+        guard workspace?.isSlow != true else { throw .tooSlow }
+        finish(.rejected)
     }
 
     /// What an operation needs locked, as operations without values.
@@ -379,6 +386,10 @@ extension CommandError {
     fileprivate static let noRoomForCopies = CommandError(
         "OOM not executed: the node's buffers have no room to copy the keys: try again, or declare "
             + "all keys and give them one hash tag"
+    )
+    fileprivate static let tooSlow = CommandError(
+        coordinatorLimit: "the command took more than "
+            + "\(Coordinator.preparationNanoseconds / 1_000_000_000) s to fetch its keys from several nodes"
     )
     fileprivate static let allKeysBesideScript = CommandError(
         "ERR not executed: a transaction cannot combine KEYS, SCAN, DBSIZE or a flush with a script "

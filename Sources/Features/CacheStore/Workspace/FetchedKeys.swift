@@ -28,12 +28,16 @@ final class FetchedKeys {
     private let context: any CoordinatorContext
     private var known: [CacheKey: Knowledge] = [:]
     private(set) var wanted: [CacheKey: Need] = [:]
+
+    /// The keys of `wanted` in the order in which they were first wanted.
+    private var wantedKeys: [CacheKey] = []
     private(set) var largeKeys: [CacheKey: LargeKey] = [:]
 
     /// Checks that the backed keys are as they were when they were copied.
     private(set) var guards: [Operation] = []
 
-    /// The size of the known and wanted keys with their copies.
+    /// The number of known and wanted keys, and their size with their copies.
+    private(set) var count = 0
     private var byteCount = 0
 
     init(in context: any CoordinatorContext) { self.context = context }
@@ -44,9 +48,21 @@ final class FetchedKeys {
 
     /// Takes a key that is not known well enough for the need.
     func want(_ key: CacheKey, _ need: Need) {
-        let former = wanted[key]
-        if former == nil, known[key] == nil { byteCount += key.bytes.count + Self.keyOverheadBytes }
-        wanted[key] = max(need, former ?? need)
+        if let index = wanted.index(forKey: key) {
+            return wanted.values[index] = max(need, wanted.values[index])
+        }
+        wanted[key] = need
+        wantedKeys.append(key)
+        guard known[key] == nil else { return }
+        count += 1
+        byteCount += key.bytes.count + Self.keyOverheadBytes
+    }
+
+    /// A record that knows nothing, and wants the same keys.
+    func withoutKnowledge() -> FetchedKeys {
+        let fresh = FetchedKeys(in: context)
+        for key in wantedKeys { fresh.want(key, wanted[key] ?? .copy) }
+        return fresh
     }
 
     /// The operations whose replies the next run needs.
@@ -57,7 +73,9 @@ final class FetchedKeys {
             let rehearsal = Operation(.rehearsekey, key, large.rehearsal)
             reads.append(large.isCheaperToCopy ? Operation(.exportkey, key) : rehearsal)
         }
-        for (key, need) in exchange(&wanted, with: [:]).sorted(by: { $0.key.precedes($1.key) }) {
+        defer { (wanted, wantedKeys) = ([:], []) }
+        for key in wantedKeys {
+            let need = wanted[key]
             if context.site(of: key).prefix != nil {
                 reads += [Operation(.keyversion, key), Operation(.exportkey, key)]
             } else if need == .presence {

@@ -34,6 +34,9 @@ final class Run: ScriptScope {
     /// The former versions of the local keys that may have been written; empty if that is certain.
     private var versions: [CacheKey: ByteSlice] = [:]
 
+    /// The keys of `versions` in the order of their first writes.
+    private var written: [CacheKey] = []
+
     /// By partition, the keys that a listing may lack because the run has created them.
     private var created: [Int: Set<CacheKey>] = [:]
     private var guesses = Guesses()
@@ -60,18 +63,27 @@ final class Run: ScriptScope {
             max(context.scripts.runBytesMax, 2 * context.entryBytesMax)
         )
         let policy = EvictionPolicy(.lru, seed: UInt64(truncatingIfNeeded: now))
-        scratch = Store(limitBytes: 2 * half, entryBytesMax: context.entryBytesMax, policy: policy)
+        scratch = Store(
+            limitBytes: 2 * half,
+            entryBytesMax: context.entryBytesMax,
+            policy: policy,
+            isPartitioned: false
+        )
         for large in keys.largeKeys.values { large.beginRun() }
     }
 
     var isTooLarge: Bool { hasFailedImport || scratch.counters.evicted > 0 }
+
+    var hasTooManyKeys: Bool { max(keys.count, local.count) > Workspace.keysMax }
 
     func begin(_ operation: Operation) {}
 
     func admit(_ command: Command, _ access: Command.Access, on key: CacheKey) throws(CommandError)
     {
         if let denial = context.denial(of: command, access, on: key) { throw denial }
-        guard wantedBytes <= Workspace.bytesMax, !hasFailedImport else { throw Self.notFetched }
+        guard wantedBytes <= Workspace.bytesMax, !hasFailedImport, !hasTooManyKeys else {
+            throw Self.notFetched
+        }
     }
 
     func execute(_ command: Command, _ request: Request, on key: CacheKey, reply: inout RESPWriter)
@@ -97,7 +109,7 @@ final class Run: ScriptScope {
         } else {
             want(key, .copyIfSmall)
             let mayGoOn = guesses.admitKey(wantedCount: keys.wanted.count)
-            if mayGoOn, guesses.isRepeated(command, request, on: key) {
+            if mayGoOn, guesses.isLooping(command, request, on: key) {
                 return executeOnScratch(command, request, on: key, reply: &reply)
             }
             guess(command, request, on: key, mayGoOn: mayGoOn, reply: &reply)
@@ -160,7 +172,10 @@ final class Run: ScriptScope {
         var writes: [Operation] = []
         var (byteCount, work) = (0, 0)
         let formerWork = scratch.workBytes
-        for (key, former) in versions where former.isEmpty || version(of: key) != former {
+        for key in written {
+            guard let former = versions[key], former.isEmpty || version(of: key) != former else {
+                continue
+            }
             let entry = scratch.withKey(key, of: tenant, now: now) { $0.entry }
             if entry?.container != nil, !isVolatile(key) { throw .collectionOnBackedKey }
             let exported = entry == nil ? .empty : reply(to: Operation(.exportkey, key))
@@ -171,13 +186,13 @@ final class Run: ScriptScope {
             let value = exported.isEmpty ? nil : exported.decoded.bytes
             writes.append(Operation(.importkey, key, value ?? .empty))
         }
-        for (key, large) in keys.largeKeys where !local.contains(key) {
+        for (key, large) in keys.largeKeys.sorted(by: { $0.key.precedes($1.key) })
+        where !local.contains(key) {
             guard case let program = large.writes, !program.isEmpty else { continue }
             writes.append(Operation(.amendkey, key, program))
             work += large.work
         }
-        guard work <= Batch.workBytesMax else { return nil }
-        return writes.sorted { ($0.database, $0.request[1]) < ($1.database, $1.request[1]) }
+        return work <= Batch.workBytesMax ? writes : nil
     }
 
     /// Executes a command whose keys are independent of each other.
@@ -225,7 +240,7 @@ final class Run: ScriptScope {
             local.insert(key)
         }
         guard isWrite else { return true }
-        if versions[key] == nil { versions[key] = version(of: key) }
+        if versions[key] == nil { noteWrite(to: key, after: version(of: key)) }
         created[key.partition, default: []].insert(key)
         return true
     }
@@ -233,7 +248,7 @@ final class Run: ScriptScope {
     private func restore(_ key: CacheKey, from copy: ByteSlice) {
         let formerWork = scratch.workBytes
         if importWork > Batch.workBytesMax
-            || reply(to: Operation(.importkey, key, copy)).isErrorReply
+            || scratch.withKey(key, of: tenant, now: now, { (try? $0.restore(copy)) == nil })
         {
             hasFailedImport = true
         }
@@ -241,10 +256,14 @@ final class Run: ScriptScope {
         scratch.workBytes = formerWork
     }
 
+    private func noteWrite(to key: CacheKey, after version: ByteSlice) {
+        if versions.updateValue(version, forKey: key) == nil { written.append(key) }
+    }
+
     /// Records that the key's former value no longer matters.
     private func overwrite(_ key: CacheKey, isDeleted: Bool) {
         local.insert(key)
-        versions[key] = .empty
+        noteWrite(to: key, after: .empty)
         if isDeleted {
             // A guess may have left something.
             if !isComplete { scratch.put(nil, at: key, of: tenant, now: now) }
@@ -253,11 +272,14 @@ final class Run: ScriptScope {
         }
     }
 
-    /// Takes a key that is not local, and guesses true.
+    /// Takes a key that is not local, and guesses true for as long as it may.
     private func isPresent(_ key: CacheKey) -> Bool {
-        if keys[key] == nil { want(key, .presence) }
-        guard keys[key] != nil else { return guesses.admitKey(wantedCount: keys.wanted.count) }
-        guard case .large(let large) = keys[key], large.hasIssuedWrites else { return true }
+        guard let knowledge = keys[key] else {
+            want(key, .presence)
+            return guesses.admitKey(wantedCount: keys.wanted.count) && guesses.mayGuess
+        }
+        guesses.noteTrueReply()
+        guard case .large(let large) = knowledge, large.hasIssuedWrites else { return true }
         return issue(.exists, Request(), on: large, in: .two)?.decoded.integer != 0
     }
 

@@ -9,6 +9,9 @@ internal import MartletRESPWire
 final class Workspace {
     /// What a unit may fetch, and what it may write.
     static let bytesMax = 64 << 20
+
+    /// As many as a transaction can name; it bounds the time for which a step keeps its shard.
+    static let keysMax = 1 << 18
     private static let runsMax = 1_024
 
     /// The `Store.workBytes` of all runs, after which no further one begins.
@@ -20,8 +23,13 @@ final class Workspace {
     /// A script that needs more runs probably fails at each key that is missing.
     private static let runsBeforeFetchingAll = 4
     private static let tooLarge = CommandError(
-        "ERR not executed: the command needs too much data from other nodes or from backed keys: "
-            + "give its keys one hash tag, or do less in one call"
+        coordinatorLimit: "the command needs too much data from other nodes or from backed keys"
+    )
+    private static let tooManyKeys = CommandError(
+        coordinatorLimit: "the command uses more than \(keysMax) keys on several nodes"
+    )
+    private static let tooManyRuns = CommandError(
+        coordinatorLimit: "the script follows a chain of more than \(runsMax) keys on several nodes"
     )
 
     enum Result {
@@ -75,6 +83,9 @@ final class Workspace {
     /// Whether the runs so far may have throttled the tenant, so that starting again would not help.
     var isCostly: Bool { spent.work > Batch.softWorkBytes || heldBytes > Batch.softReplyBytes }
 
+    /// Whether the unit itself, and not a wait for locks or for a node, can have taken seconds.
+    var isSlow: Bool { isCostly || spent.runs > Self.runsBeforeFetchingAll }
+
     /// The operations whose replies the next run needs.
     func wantedReads() -> [Operation] {
         if spent.runs == Self.runsBeforeFetchingAll { wantDeclaredKeys(upTo: .max) }
@@ -102,13 +113,15 @@ final class Workspace {
         }
         inputs = runner.inputs
         spent = (spent.runs + 1, spent.work + run.scratch.workBytes + run.importWork)
+        guard !run.hasTooManyKeys else { throw Self.tooManyKeys }
         guard !run.isTooLarge else { throw Self.tooLarge }
         // A wrong guess can make a script loop, so only a complete run is held to the limits.
         if run.isComplete, let error = runner.stopReply { throw CommandError(reply: error) }
         guard run.isComplete, !run.exceedsLocks else {
-            guard spent.runs < Self.runsMax, spent.work <= Self.totalWorkBytesMax,
-                keys.heldBytes <= Self.bytesMax
-            else { throw runner.stopReply.map(CommandError.init(reply:)) ?? Self.tooLarge }
+            guard spent.runs <= Self.runsMax else { throw Self.tooManyRuns }
+            guard spent.work <= Self.totalWorkBytesMax, keys.heldBytes <= Self.bytesMax else {
+                throw runner.stopReply.map(CommandError.init(reply:)) ?? Self.tooLarge
+            }
             guard run.exceedsLocks else { return .needsReads }
             forgetReads()
             return .needsAllKeys
@@ -141,8 +154,7 @@ final class Workspace {
 
     /// Prepares for locking all keys, before which any of them may change; what is wanted stays so.
     private func forgetReads() {
-        let wanted = exchange(&keys, with: FetchedKeys(in: context)).wanted
-        for (key, need) in wanted { keys.want(key, need) }
+        keys = keys.withoutKnowledge()
         wantDeclaredKeys(upTo: Self.prefetchedKeysMax)
         (locks, now, inputs.microseconds) = (nil, nil, [])
     }
@@ -164,4 +176,12 @@ final class Workspace {
 
 extension CommandError {
     init(reply: ByteSlice) { self.init(reply[1..<reply.count - 2].text) }
+
+    /// For a limit that a unit would not meet if one node had all its keys.
+    init(coordinatorLimit reason: String) {
+        self.init(
+            "ERR not executed: \(reason): do less in one call, or give the keys one hash tag "
+                + "and declare one of them"
+        )
+    }
 }
