@@ -157,7 +157,7 @@ else
 	SANITIZER=$(SANITIZER) MARTLET='$(CURDIR)/.build-$(SANITIZER)/release/Martlet' $(PYTEST) -m sanitized -k '$(FILTER)'
 endif
 
-bench: benchmark-names setup build ## run the benchmarks, or WHAT='kv streams'; QUICK=1, LONG=1, OLDER=binary, ETCD=binary, KAFKA=host:port, KAFKA_PIDS=1,2,3
+bench: benchmark-names setup build ## run the benchmarks, or WHAT='kv streams'; QUICK=1, LONG=1, and for WHAT=targets the variables in docs/design/benchmarks.md
 	Tools/bench $(VENV) $(WHAT)
 
 verify: $(if $(STATUS),,setup) ## the long checks that are stale; STATUS=1 only lists them, STEPS='upgrade fuzz' selects, LONG=1 is the soak

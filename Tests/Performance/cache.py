@@ -19,7 +19,7 @@ from pathlib import Path
 
 from validation_cpu import cpu_seconds
 
-from harness import Cluster, run, wait_until
+from harness import MARTLET, Cluster, run, wait_until
 from harness.cache import UNAVAILABLE, VALKEY_BENCHMARK, add_listeners, connect, valkey
 
 CORES = sorted(os.sched_getaffinity(0))
@@ -52,7 +52,9 @@ class Server:
 
 
 @contextmanager
-def servers(megabytes: int, is_durable: bool = False) -> Iterator[dict[str, Server]]:
+def servers(
+    megabytes: int, is_durable: bool = False, binary: Path | str = MARTLET
+) -> Iterator[dict[str, Server]]:
     pinned = [] if is_durable else ["taskset", "-c", str(CORES[0])]
     flags = ["--maxmemory", f"{megabytes}mb", "--maxmemory-policy", "allkeys-lru"]
     flags += ["--appendonly", "yes", "--appendfsync", "always"] if is_durable else []
@@ -62,7 +64,7 @@ def servers(megabytes: int, is_durable: bool = False) -> Iterator[dict[str, Serv
         valkey(Path(folder), *flags, wrapper=pinned) as peer,
     ):
         node = cluster.nodes[0]
-        node.wrapper = pinned
+        node.binary, node.wrapper = binary, pinned
         node.flags = ["--shards", "1", "--cache-memory", f"{megabytes}MiB", "--admin-api", "anonymous"]
         add_listeners(node)
         cluster.start()

@@ -1,28 +1,10 @@
 // The peer of `SDKBenchmark consume`: the same arguments and checks, with librdkafka.
 //
-// Usage: librdkafka_consume BROKERS TOPIC COUNT [--stall-seconds SECONDS]
+// Usage: librdkafka_consume BROKERS TOPIC COUNT [--stall-seconds SECONDS] [NAME=VALUE…]
 
-#include <librdkafka/rdkafka.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
-static void fail(const char *message) {
-    fprintf(stderr, "%s\n", message);
-    exit(1);
-}
-
-static void set(rd_kafka_conf_t *conf, const char *name, const char *value) {
-    char error[256];
-    if (rd_kafka_conf_set(conf, name, value, error, sizeof error) != RD_KAFKA_CONF_OK) fail(error);
-}
-
-static double now(void) {
-    struct timespec time;
-    clock_gettime(CLOCK_MONOTONIC, &time);
-    return (double)time.tv_sec + (double)time.tv_nsec / 1e9;
-}
+#include "librdkafka_common.h"
 
 static void assign_all(rd_kafka_t *client, const char *name) {
     const struct rd_kafka_metadata *metadata;
@@ -35,9 +17,10 @@ static void assign_all(rd_kafka_t *client, const char *name) {
 }
 
 int main(int argc, char **argv) {
-    if (argc != 4 && argc != 6) fail("usage: librdkafka_consume BROKERS TOPIC COUNT [--stall-seconds SECONDS]");
+    if (argc < 4) fail("usage: librdkafka_consume BROKERS TOPIC COUNT [--stall-seconds SECONDS] [NAME=VALUE…]");
     long count = atol(argv[3]);
-    unsigned stall = argc == 6 ? (unsigned)atoi(argv[5]) : 0;
+    int has_stall = argc >= 6 && !strcmp(argv[4], "--stall-seconds");
+    unsigned stall = has_stall ? (unsigned)atoi(argv[5]) : 0;
 
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     set(conf, "bootstrap.servers", argv[1]);
@@ -49,6 +32,7 @@ int main(int argc, char **argv) {
         set(conf, "queued.min.messages", "10000000");
         set(conf, "queued.max.messages.kbytes", "1048576");
     }
+    set_all(conf, argv + (has_stall ? 6 : 4));
     char error[256];
     rd_kafka_t *client = rd_kafka_new(RD_KAFKA_CONSUMER, conf, error, sizeof error);
     if (!client) fail(error);

@@ -1,36 +1,18 @@
 // The peer of `SDKBenchmark produce`: the same arguments, records and guarantees, with librdkafka.
 //
-// Usage: librdkafka_produce BROKERS TOPIC COUNT SIZE COMPRESSION KEYED
+// Usage: librdkafka_produce BROKERS TOPIC COUNT SIZE COMPRESSION KEYED [NAME=VALUE…]
+// COUNT is a number of records, or a duration such as 10s.
 
-#include <librdkafka/rdkafka.h>
 #include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <time.h>
+
+#include "librdkafka_common.h"
 
 enum { POOL_SIZE = 4096 };
-
-static void fail(const char *message) {
-    fprintf(stderr, "%s\n", message);
-    exit(1);
-}
-
-static void set(rd_kafka_conf_t *conf, const char *name, const char *value) {
-    char error[256];
-    if (rd_kafka_conf_set(conf, name, value, error, sizeof error) != RD_KAFKA_CONF_OK) fail(error);
-}
 
 static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *message, void *unused) {
     (void)client;
     (void)unused;
     if (message->err) fail(rd_kafka_err2str(message->err));
-}
-
-static double now(void) {
-    struct timespec time;
-    clock_gettime(CLOCK_MONOTONIC, &time);
-    return (double)time.tv_sec + (double)time.tv_nsec / 1e9;
 }
 
 static void enqueue(rd_kafka_t *client, rd_kafka_topic_t *topic, const char *key, char *value, size_t size) {
@@ -43,8 +25,9 @@ static void enqueue(rd_kafka_t *client, rd_kafka_topic_t *topic, const char *key
 }
 
 int main(int argc, char **argv) {
-    if (argc != 7) fail("usage: librdkafka_produce BROKERS TOPIC COUNT SIZE COMPRESSION KEYED");
-    long count = atol(argv[3]);
+    if (argc < 7) fail("usage: librdkafka_produce BROKERS TOPIC COUNT SIZE COMPRESSION KEYED [NAME=VALUE…]");
+    long limit = atol(argv[3]), records = 0;
+    int is_timed = strchr(argv[3], 's') != NULL;
     size_t size = (size_t)atol(argv[4]);
     int is_keyed = atoi(argv[6]);
 
@@ -67,6 +50,7 @@ int main(int argc, char **argv) {
     // The SDK's buffer is limited by bytes alone.
     set(conf, "queue.buffering.max.kbytes", "32768");
     set(conf, "queue.buffering.max.messages", "10000000");
+    set_all(conf, argv + 7);
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
     char error[256];
     rd_kafka_t *client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, error, sizeof error);
@@ -77,11 +61,11 @@ int main(int argc, char **argv) {
     enqueue(client, topic, NULL, values, size);
     if (rd_kafka_flush(client, 60000)) fail("the first record was not delivered");
     double start = now();
-    for (long number = 0; number < count; number++) {
-        size_t index = (size_t)number % POOL_SIZE;
+    for (; is_timed ? now() - start < limit : records < limit; records++) {
+        size_t index = (size_t)records % POOL_SIZE;
         enqueue(client, topic, is_keyed ? keys[index] : NULL, values + index * size, size);
     }
     if (rd_kafka_flush(client, 120000)) fail("not all records were delivered");
-    printf("{\"seconds\": %f}\n", now() - start);
+    printf("{\"records\": %ld, \"seconds\": %f}\n", records, now() - start);
     return 0;
 }

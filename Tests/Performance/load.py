@@ -37,12 +37,15 @@ class Result:
 class Subject:
     """One system's cluster, with a client on each node."""
 
-    def __init__(self, system, count, flags=(), binary=None):
+    def __init__(self, system, count, flags=(), binary=None, prepare=None):
+        """`prepare` is called with each node before it starts."""
         self.system = system
         self.cluster = Cluster(system, count, flags)
-        if binary:
-            for node in self.cluster.nodes:
+        for node in self.cluster.nodes:
+            if binary:
                 node.command[0] = str(binary)
+            if prepare:
+                prepare(node)
         self.cluster.start()
         self.stubs = [Stubs(endpoint) for endpoint in self.cluster.endpoints]
         for index in range(count):

@@ -1,161 +1,167 @@
-"""Measures the speed targets beside etcd and Apache Kafka: `make bench WHAT=targets`.
+"""Measures the speed targets beside etcd, Apache Kafka and Valkey: `make bench WHAT=targets`.
 
-One system works at a time, in rotating order. Every round is kept in targets.json, and targets.svg shows the
-medians. CPU is that of the server processes, so it leaves out the kernel's writeback of unsynced pages.
+One system works at a time, in rotating order, and every part runs once per round. A part's rounds are saved
+in PART.json as they end, and replace those of an earlier run. The table and the chart have the medians of all
+parts in the output folder, so parts can be measured separately, and Ctrl-C loses only the current one.
 """
 
 import argparse
 import json
 import os
 import shutil
-import statistics
 import subprocess
+import tempfile
 import time
+from functools import partial
 from pathlib import Path
 
 import target_keys
 import target_streams
 from bench import REPORTS, machine
-from chart import chart, figure
+from chart import chart
 from load import MARTLET, etcd_binary
 from streams import rotated
+from target_rows import number, summarize, table
 
-# Each part's measurement, and the peers that it applies to.
+from harness import Authority
+from harness.cache import VALKEY_SERVER
+
+# Each part's measurement and peer.
 PARTS = {
-    "produce": (target_streams.produce, ["kafka", "kafka-synced"]),
-    "tail": (target_streams.tail, ["kafka"]),
-    "saturated": (target_keys.saturated, ["etcd"]),
-    "paced": (target_keys.paced, ["etcd"]),
-    "shards": (target_keys.reads_on_one_node, ["one-shard"]),
-    "beside": (target_streams.puts_beside_producer, []),
-    "failover": (target_keys.failover, ["etcd"]),
+    "bulk": (target_streams.bulk, "kafka"),
+    "bulk-tls": (partial(target_streams.bulk, tls=True), "kafka"),
+    "groups": (target_streams.consumer_groups, "kafka"),
+    "groups-tls": (partial(target_streams.consumer_groups, tls=True), "kafka"),
+    "java": (target_streams.from_java, "kafka"),
+    "tail": (target_streams.tail, "kafka"),
+    "keys": (target_keys.saturated, "etcd"),
+    "keys-tls": (partial(target_keys.saturated, tls=True), "etcd"),
+    "own-client": (target_keys.from_own_client, "etcd"),
+    "leases": (target_keys.leases, "etcd"),
+    "paced": (target_keys.paced, "etcd"),
+    "beside": (target_streams.puts_beside_producer, None),
+    "shards": (target_keys.reads_on_one_node, "one-shard"),
+    "failover": (target_keys.failover, "etcd"),
+    "cache": (target_keys.pipelined_cache, "valkey"),
+    "large": (target_keys.large_keyspace, "etcd"),
 }
-
-# The title, the unit and the target: a multiple of a peer's median, or a value if there is no peer.
-ROWS = {
-    "produce_rate": ("Produce 1 KiB to 12 partitions", "MB/s", 1, "kafka"),
-    "produce_cpu": ("CPU for producing", "s/GB", 0.5, "kafka"),
-    "disk_bytes": ("Disk bytes per replica and record byte", "×", 1.15, None),
-    "produce_p99": ("Produce p99 at 500/s after bulk writes", "ms", 1, "kafka"),
-    "put_cpu": ("CPU per put at saturation", "µs", 0.1, "etcd"),
-    "read_cpu": ("CPU per linearizable read", "µs", 0.1, "etcd"),
-    "paced_cpu": ("CPU per put at 2,000/s", "µs", 0.5, "etcd"),
-    "paced_p50": ("Put p50 at 2,000/s", "ms", 0.5, "etcd"),
-    "shard_read_cpu": ("Read CPU on one node", "µs", 1.05, "one-shard"),
-    "beside_ratio": ("Put p50 beside a producer, against alone", "×", 2, None),
-    "failover": ("Writes resume after the leader dies", "s", 0.2, None),
-}
-
-
-def summary(name, rounds):
-    """One row of the results; `met` is None if the target's peer was not measured."""
-    title, unit, factor, peer = ROWS[name]
-    medians = {system: statistics.median(values) for system, values in rounds.items()}
-    better = "higher" if name == "produce_rate" else "lower"
-    target = met = None
-    if peer is None or peer in medians:
-        target = factor * medians.get(peer, 1)
-        met = medians["martlet"] >= target if better == "higher" else medians["martlet"] <= target
-        if name == "produce_p99":
-            met = all(ours < theirs for ours, theirs in zip(rounds["martlet"], rounds[peer], strict=True))
-    return {"title": title, "unit": unit, "better": better, "medians": medians, "target": target, "met": met}
 
 
 def parse_options():
     def pids(text):
         return [int(word) for word in text.replace(",", " ").split()]
 
+    def add_with_variable(flag, text, **more):
+        variable = flag[2:].upper().replace("-", "_")
+        add(flag, default=os.environ.get(variable) or None, help=f"{text} (${variable})", **more)
+
     parser = argparse.ArgumentParser(description=__doc__)
-    add, variable = parser.add_argument, lambda name: os.environ.get(name) or None
-    add("--only", action="append", choices=list(PARTS), help="a part; repeatable")
+    add = parser.add_argument
+    add_with_variable("--parts", f"some of '{' '.join(PARTS)}'", type=str.split)
     add("--rounds", type=int, default=3)
-    add("--seconds", type=int, default=6, help="the length of one run")
-    add("--etcd", default=variable("ETCD"), help="an etcd binary; by default $ETCD, or that of the tests")
-    add("--kafka", default=variable("KAFKA"), help="HOST:PORT of one of three local brokers, or $KAFKA")
-    add("--kafka-pids", type=pids, default=variable("KAFKA_PIDS"), help="their process IDs, or $KAFKA_PIDS")
+    add("--seconds", type=int, default=10, help="the length of one run")
+    add("--no-peers", action="store_true", help="measure only Martlet")
+    add("--report", action="store_true", help="measure nothing, and report the saved parts")
+    add("--output", type=Path, default=REPORTS / "targets", help="the folder for the results")
+    add_with_variable("--older", "another Martlet binary to measure")
+    add_with_variable("--etcd", "an etcd binary other than that of the tests")
+    add_with_variable("--kafka", "HOST:PORT of one of three local brokers")
+    add_with_variable("--kafka-pids", "their process IDs", type=pids)
+    add_with_variable("--kafka-data", "a folder that contains their log.dirs", type=Path)
+    add_with_variable("--kafka-tls", "HOST:PORT of a TLS listener of theirs")
+    add_with_variable("--kafka-ca", "its CA certificate")
     add("--warm-up", type=int, default=180, help="the seconds of load for Kafka's JIT compiler")
-    # Kafka works on one request of a connection at a time, so few connections would hold it back.
-    add(
-        "--bulk",
-        type=int,
-        nargs=2,
-        default=[12, 256],
-        metavar=("CONNECTIONS", "BATCH_RECORDS"),
-        help="the producer's load",
-    )
-    add("--older", default=variable("OLDER"), help="another Martlet binary to measure, or $OLDER")
-    add(
-        "--clients",
-        choices=["all", "leader", "followers"],
-        default="all",
-        help="the nodes that get key requests",
-    )
-    add("--output", type=Path, default=REPORTS, help="the folder for the results")
     options = parser.parse_args()
+    options.parts = list(dict.fromkeys(options.parts or PARTS))
+    if unknown := [part for part in options.parts if part not in PARTS]:
+        parser.error(f"unknown part '{unknown[0]}': choose from {' '.join(PARTS)}")
     if min(options.rounds, options.seconds) < 1:
         parser.error("--rounds and --seconds must be at least 1")
-    if bool(options.kafka) != bool(options.kafka_pids):
-        parser.error("--kafka and --kafka-pids are needed together")
-    for pid in options.kafka_pids or []:
-        if not os.access(f"/proc/{pid}/io", os.R_OK):
-            parser.error(f"--kafka-pids: {pid} is not a process of this user")
-    options.binaries = {}
-    for system, name in {
-        "martlet": MARTLET,
-        "etcd": options.etcd or etcd_binary("etcd"),
-        "older": options.older,
-    }.items():
-        if name:
-            path = shutil.which(name) or parser.error(f"{name} is not a program")
-            options.binaries[system] = os.path.abspath(path)
+    if not options.report:
+        check_peers(parser, options)
     return options
 
 
-def main():
-    options, began = parse_options(), time.monotonic()
-    # Empty selects the default count; the harness would ask for two.
-    os.environ.setdefault("MARTLET_SHARDS", "")
+def check_peers(parser, options):
+    """Also sets `binaries`, the programs by system."""
+    if not bool(options.kafka) == bool(options.kafka_pids) == bool(options.kafka_data):
+        parser.error("--kafka, --kafka-pids and --kafka-data are needed together")
+    if bool(options.kafka_tls) != bool(options.kafka_ca) or (options.kafka_tls and not options.kafka):
+        parser.error("--kafka-tls and --kafka-ca are needed together, and with --kafka")
+    for pid in options.kafka_pids or []:
+        if not os.access(f"/proc/{pid}/io", os.R_OK):
+            parser.error(f"--kafka-pids: {pid} is not a process of this user")
+    if "cache" in options.parts and not VALKEY_SERVER:
+        parser.error("the part 'cache' needs Valkey: run `make setup`, or choose other --parts")
+    programs = {"martlet": MARTLET, "etcd": options.etcd or etcd_binary("etcd")}
+    programs |= {"older": options.older, "valkey": VALKEY_SERVER}
+    options.binaries = {
+        system: os.path.abspath(shutil.which(name) or parser.error(f"{name} is not a program"))
+        for system, name in programs.items()
+        if name
+    }
+
+
+def systems_of(part, options):
+    peer = PARTS[part][1]
+    lacks_kafka = peer == "kafka" and not (options.kafka_tls if part.endswith("-tls") else options.kafka)
+    peers = [] if options.no_peers or lacks_kafka or not peer else [peer]
+    return ["martlet", *peers, *(["older"] if options.older else [])]
+
+
+def measure(options):
+    hardware = machine()
     versions = {
         system: subprocess.check_output([path, "--version"], text=True).splitlines()[0]
         for system, path in options.binaries.items()
     }
-    print(machine(), *versions.values(), sep="\n", flush=True)
-    rounds, rows = {}, {}
-    settings = {name: getattr(options, name) for name in ("seconds", "clients", "bulk", "warm_up")}
-    results = {
-        "machine": machine(),
-        "versions": versions,
-        "settings": settings,
-        "rows": rows,
-        "rounds": rounds,
-    }
-    options.output.mkdir(parents=True, exist_ok=True)
-    parts = [PARTS[name] for name in PARTS if name in (options.only or PARTS)]
-    if options.kafka and any("kafka" in peers for _, peers in parts):
+    if options.warm_up and any("kafka" in systems_of(part, options) for part in options.parts):
         target_streams.warm_kafka(options)
-    for measure, peers in parts:
-        systems = ["martlet", *(peer for peer in peers if options.kafka or not peer.startswith("kafka"))]
-        systems += ["older"] if options.older else []
-        for turn in range(options.rounds):
+    figures = {part: {} for part in options.parts}
+    for turn in range(options.rounds):
+        for part in options.parts:
+            systems = systems_of(part, options)
             for system in rotated(systems, turn):
                 # Otherwise this run's syncs would wait for the previous run's pages.
                 os.sync()
-                found = measure(system, options)
-                print(
-                    f"{system:13}", *(f"{name}={figure(value)}" for name, value in found.items()), flush=True
-                )
+                began = time.monotonic()
+                found = PARTS[part][0](system, options)
+                values = (f"{name}={number(value)}" for name, value in found.items())
+                print(f"{part}, {system}, {time.monotonic() - began:.0f} s:", *values, flush=True)
                 for name, value in found.items():
-                    rounds.setdefault(name, {}).setdefault(system, []).append(value)
-        rows |= {name: summary(name, rounds[name]) for name in ROWS if "martlet" in rounds.get(name, {})}
-        (options.output / "targets.json").write_text(json.dumps(results, indent=2) + "\n")
-        (options.output / "targets.svg").write_text(chart(list(rows.values())), encoding="utf-8")
-    print("\n| work | medians | target |\n|---|---|---|")
-    for row in rows.values():
-        medians = ", ".join(f"{system} {figure(value)}" for system, value in row["medians"].items())
-        verdict = "met" if row["met"] else "**missed**"
-        target = "no peer" if row["met"] is None else f"{figure(row['target'])}: {verdict}"
-        print(f"| {row['title']}, {row['unit']} | {medians} | {target} |")
-    print(f"\n{time.monotonic() - began:.0f} s; targets.json and targets.svg are in {options.output}")
+                    figures[part].setdefault(name, {}).setdefault(system, []).append(value)
+            used = [versions[system] for system in systems if system in versions]
+            setup = "; ".join([f"{turn + 1} × {options.seconds} s", *used, hardware])
+            saved = json.dumps({"setup": setup, "figures": figures[part]}, indent=2)
+            (options.output / f"{part}.json").write_text(saved + "\n")
+
+
+def report(folder):
+    paths = {part: folder / f"{part}.json" for part in PARTS}
+    results = {part: json.loads(path.read_text()) for part, path in paths.items() if path.exists()}
+    rows, setups = summarize(results), {}
+    for part, result in results.items():
+        setups.setdefault(result["setup"], []).append(part)
+    lines = [table(rows), "", *(f"- {', '.join(parts)}: {setup}" for setup, parts in setups.items())]
+    (folder / "targets.md").write_text("\n".join(lines) + "\n", encoding="utf-8")
+    charted = [each for _, summaries in rows for each in summaries if each.target]
+    (folder / "targets.svg").write_text(chart(charted), encoding="utf-8")
+    print("", *lines, f"\ntargets.md and targets.svg are in {folder}", sep="\n")
+
+
+def main():
+    options = parse_options()
+    # Empty selects the default count; the harness would ask for two.
+    os.environ.setdefault("MARTLET_SHARDS", "")
+    for folder in (REPORTS, options.output):
+        folder.mkdir(parents=True, exist_ok=True)
+    try:
+        if not options.report:
+            with tempfile.TemporaryDirectory() as folder:
+                options.authority = Authority(folder)
+                measure(options)
+    finally:
+        report(options.output)
 
 
 if __name__ == "__main__":
