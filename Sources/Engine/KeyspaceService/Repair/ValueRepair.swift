@@ -112,7 +112,8 @@ public final class ValueRepair {
         case .rewriting(_, let deadline) where deadline <= engine.context.tick:
             guard !file.replica.snapshots.isSaving else { return }
             postpone(file)
-            yieldLeadership(of: file)
+            // Another replica can probably serve the values that this one has fetched but cannot store.
+            if !file.restored.isEmpty { engine.transfers.yield(file.replica, reason: .damaged) }
         case .inspecting, .searching, .rewriting: return
         }
     }
@@ -258,15 +259,6 @@ extension ValueRepair {
     private func postpone(_ file: SuspectFile) {
         file.retryAt = nextDeadline
         attempt = nil
-    }
-
-    /// Another replica can probably serve the values that this one has fetched but cannot store.
-    private func yieldLeadership(of file: SuspectFile) {
-        let replica = file.replica
-        guard !file.restored.isEmpty,
-            let successor = replica.raft.likelySuccessor
-        else { return }
-        engine.transfers.transfer(replica, to: NodeID(successor.number), reason: .damaged)
     }
 }
 

@@ -96,12 +96,8 @@ struct ApplyPause {
         case .success(let outcome): paused.stage = .finished(outcome)
         case .failure(.unreadable(let handle)):
             // The first failure may be transient, or repaired at once.
-            if paused.unreadable != nil, replica.isLeader, let next = replica.raft.likelySuccessor {
-                service.engine.transfers.transfer(
-                    replica,
-                    to: NodeID(next.number),
-                    reason: .damaged
-                )
+            if paused.unreadable != nil {
+                service.engine.transfers.yield(replica, reason: .damaged)
             }
             paused.unreadable = handle
             paused.stage = .failed(retryAt: context.tick + context.settings.storageRetryTicks)

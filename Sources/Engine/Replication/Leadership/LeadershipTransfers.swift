@@ -53,7 +53,7 @@ public final class LeadershipTransfers {
     }
 
     /// Offers a leader's group to its likely successor, at most once per request timeout.
-    func yield(_ replica: Replica, reason: StepDownReason) {
+    public func yield(_ replica: Replica, reason: StepDownReason) {
         guard replica.isLeader, context.tick >= replica.lastTransfer?.deadline ?? .zero,
             let successor = replica.raft.likelySuccessor
         else { return }
