@@ -81,12 +81,14 @@ public struct SnapshotState {
     }
 
     /// Whether the last save has failed, or the current one is overdue.
-    func isFailing(at now: Tick) -> Bool { hasFailed || isSaving && now >= savingLog.overdueAt }
+    func isFailing(at now: Tick) -> Bool { hasFailed || isOverdue(at: now) }
 
     /// The memory of the entries that no save is about to free.
     func unfreedLogBytes(at now: Tick) -> Int {
-        unsavedLogBytes + (isSaving && now >= savingLog.overdueAt ? savingLog.bytes : 0)
+        unsavedLogBytes + (isOverdue(at: now) ? savingLog.bytes : 0)
     }
+
+    private func isOverdue(at now: Tick) -> Bool { isSaving && now >= savingLog.overdueAt }
 
     var isIdle: Bool { !isSaving && outgoing.isEmpty && incoming == nil && catchingUp.isEmpty }
 }
