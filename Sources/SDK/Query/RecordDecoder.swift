@@ -139,8 +139,7 @@ extension MartletError {
     package var meansNoRegistry: Bool {
         switch cause as? ServiceFailure {
         case .notServed(_, let status): status == 404
-        // Only the text of `Authenticator.disabledMessage` tells this from a denial by the ACLs.
-        case .rejected(_, _, let message): message.hasPrefix("the admin API needs a login, but")
+        case .disabled: true
         default: false
         }
     }

@@ -83,7 +83,7 @@ extension Connection {
         case .loginRequired(let node): return await explain(AdminError.loginRequired(node))
         case .notServed(let node, let status):
             return await explain(AdminError.notAdminAPI(node, status: UInt(status)))
-        case .rejected(_, _, let message):
+        case .rejected(_, _, let message), .disabled(let message):
             return await explain(AdminError.rejected(Self.code(of: error), message: message))
         case nil:
             if error.code == .invalidResponse { return invalidResponse(error.message) }

@@ -42,6 +42,7 @@ final class ServiceConnectionPool: Sendable {
     private struct Session: Decodable {
         let state: String
         let loginMethods: [String]
+        let message: String?
     }
 
     private let provider: AccessProvider
@@ -177,6 +178,10 @@ final class ServiceConnectionPool: Sendable {
                 throw ServiceFailure.unreachable([error]).error
             }
             let session = try? ServiceResponse(opened.response).decode(Session.self)
+            if let session, session.state == "disabled" {
+                let message = session.message ?? "the API is disabled"
+                throw ServiceFailure.disabled(message: message).error
+            }
             let isPrivate = access.tls != nil || session?.loginMethods.isEmpty == false
             guard isPrivate || session?.state != "login_required" else {
                 throw ServiceFailure.credentialsNeedTLS(endpoints[node]).error

@@ -14,6 +14,9 @@ package enum ServiceFailure: Error, Sendable {
     /// No password or token was sent, and the node did not accept a client certificate as a login.
     case loginRequired(Endpoint)
 
+    /// The node rejects every caller, because its cluster has no logins and anonymous access is off.
+    case disabled(message: String)
+
     /// The response has an error status, but not the body of one of Martlet's errors.
     case notServed(Endpoint, status: Int)
 
@@ -54,6 +57,8 @@ package enum ServiceFailure: Error, Sendable {
         case .loginRequired(let endpoint):
             let message = "\(endpoint) requires a password, a token or a client certificate"
             return MartletError(.unauthenticated, message, serverCode: 401, cause: self)
+        case .disabled(let message):
+            return MartletError(.permissionDenied, message, serverCode: 403, cause: self)
         case .notServed(let endpoint, let status):
             // A proxy responds like this while it has no node to forward to.
             let isTransient = (502...504).contains(status)
