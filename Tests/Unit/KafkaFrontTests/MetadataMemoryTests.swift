@@ -2,6 +2,7 @@ import MartletBytes
 import MartletController
 import MartletGroups
 import MartletKafkaWire
+import MartletModel
 import MartletSessions
 import Testing
 
@@ -15,7 +16,11 @@ struct MetadataMemoryTests {
             self == .revocation ? .revocations : self == .logout ? .logouts : .users
         }
 
-        func change(_ number: Int, at time: Int64 = 0) -> TenancyChange {
+        func change(
+            _ number: Int,
+            at time: Int64 = 0,
+            in tenant: TenantID = .default
+        ) -> TenancyChange {
             let (name, quotas) = ("name-\(number)", Quotas([.requestsPerSecond: 1]))
             let id = CredentialID(.token, expiresAt: time, digest: ByteSlice(name))
             switch self {
@@ -31,7 +36,7 @@ struct MetadataMemoryTests {
             case .revocation, .logout:
                 let user = self == .logout ? name : nil
                 return .accessChanged(
-                    .default,
+                    tenant,
                     .revoked(Revocation(id, at: time, loggingOut: user))
                 )
             }
@@ -43,11 +48,12 @@ struct MetadataMemoryTests {
 
     init() { broker.register(replicaCapacity: 8) }
 
-    private func admit(_ change: TenancyChange) throws -> Bool {
+    /// Proposes the change as an admin of the tenant, or else of the cluster.
+    private func admit(_ change: TenancyChange, in tenant: TenantID? = nil) throws -> Bool {
         let authority = CallAuthority(
-            identity: Identity(user: "root"),
+            identity: Identity(tenant: tenant ?? .default, user: "root"),
             host: "127.0.0.1",
-            isClusterAdmin: true,
+            isClusterAdmin: tenant == nil,
             isTenantAdmin: true,
             hasRootRole: false,
             permissions: nil
@@ -68,6 +74,16 @@ struct MetadataMemoryTests {
         // A full budget of revocations makes room by forgetting those that have expired.
         let time: Int64 = entry == .revocation ? 1 << 40 : 0
         #expect(try admit(Entry.revocation.change(99, at: time)))
+    }
+
+    @Test(arguments: [Entry.revocation, .logout])
+    func aTenantCanRevokeAHundredCredentialsAlthoughTheBudgetIsFull(entry: Entry) throws {
+        broker.change(.authenticationSet(isRequired: true, admins: ["root"]))
+        broker.change(.tenantCreated("acme", admins: ["root"], regions: [], quotas: Quotas()))
+        let acme = try broker.tenant("acme")
+        #expect(try (0..<80).prefix { try admit(entry.change($0)) }.count < 80)
+        let admitted = try (0..<120).prefix { try admit(entry.change($0, in: acme), in: acme) }
+        #expect(admitted.count == 100)
     }
 
     private func setPassword(of name: String, _ client: Client) throws -> KafkaErrorCode? {

@@ -95,6 +95,12 @@ public struct TenantAccess: Sendable, Equatable {
         }
     }
 
+    /// Whether `change` adds one of the first revocations or logouts, which other tenants cannot crowd out.
+    public func guarantees(_ change: TenantAccessChange) -> Bool {
+        guard case .revoked = change else { return false }
+        return count(like: change) < Limits.accessEntriesGuaranteed
+    }
+
     /// The entries of the kind that `change` adds; logouts never take the room of an admin's revocations.
     func count(like change: TenantAccessChange) -> Int {
         switch change {
@@ -112,7 +118,7 @@ extension Limits {
     static let accessEntriesMax = 100_000
 
     /// The entries that a tenant may have although others have reached the cluster's limit.
-    public static let accessEntriesGuaranteed = 100
+    static let accessEntriesGuaranteed = 100
 
     /// A user's ended sessions that are remembered singly, and likewise its tokens.
     static let logoutsOfUserMax = 100

@@ -36,7 +36,7 @@ final class MetadataShares {
         var growth = self.growth(by: record).filter { $0.value > 0 }
         if hasShare {
             growth[.changes] = 1
-            for resource in MetadataResource.allCases {
+            for resource in isGuaranteed(record) ? [.changes] : MetadataResource.allCases {
                 if let amount = growth[resource] { try check(amount, of: resource) }
             }
         } else {
@@ -53,6 +53,13 @@ final class MetadataShares {
         let rest = (plane.pendingGrowth[tenant.id] ?? [:]).merging(reserved, uniquingKeysWith: -)
         plane.pendingGrowth[tenant.id] = rest.values.contains { $0 > 0 } ? rest : nil
         reserved = [:]
+    }
+
+    private func isGuaranteed(_ record: ClusterRecord) -> Bool {
+        guard case .tenancyChanged(.accessChanged(tenant.id, let change)) = record else {
+            return false
+        }
+        return tenant.access.guarantees(change)
     }
 
     private func check(_ amount: Int, fitsIn memory: MetadataMemory) throws {
@@ -200,14 +207,8 @@ final class MetadataShares {
         case .settingBytes: return ofMemory(.topicSettings)
         case .groupSettingBytes: return ofMemory(.groupSettings)
         case .userBytes: return ofMemory(.users)
-        case .revocationBytes, .logoutBytes:
-            let isLogout = resource == .logoutBytes
-            let count = tenant.access.revocations.count { ($0.user != nil) == isLogout }
-            // Other tenants must not keep one from revoking its first credentials.
-            if !tenant.isDefault, count < ControllerLimits.accessEntriesGuaranteed {
-                return (0, 0, Int(Int32.max))
-            }
-            return ofMemory(isLogout ? .logouts : .revocations)
+        case .revocationBytes: return ofMemory(.revocations)
+        case .logoutBytes: return ofMemory(.logouts)
         case .replicas:
             let unlimited = Int(Int32.max)
             let unplaced = keyspaces.unplacedCount * image.members.count
