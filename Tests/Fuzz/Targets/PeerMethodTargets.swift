@@ -40,7 +40,7 @@ extension FuzzTarget {
         ]
         let reservations: [PeerCall<ReservationRequest>] = [
             .request(id: 7, ReservationRequest(producer: ProducerID(3), groups: [GroupID(9)])),
-            .response(id: 7, .init(hasRoom: true)),
+            .response(id: 7, .init(isReserved: true)),
         ]
         let notes = stores.map(\.encoded) + imports.map(\.encoded) + quorums.map(\.encoded)
         return notes + reservations.map(\.encoded)

@@ -77,17 +77,59 @@ import Testing
         let leader = try #require(cluster.leader(of: cluster.group(ofPartition: 0)))
         var addedCount = 0
         for number in 0..<16 {
-            var producer = Transactor(ByteSlice("t\(number)"), .old)
-            let broker = try #require(cluster.leader(of: cluster.group(coordinating: producer.id)))
-            producer.become(try cluster.ask(broker, producer.initProducer, version: 4))
-            let added: AddPartitionsToTxnResponse =
-                try cluster.ask(broker, producer.add("orders"), version: 3)
-            guard added.errorCodes.isEmpty else { continue }
+            let producer = try cluster.beginTransactor("t\(number)")
+            guard try cluster.add([0], for: producer).isEmpty else { continue }
+            let broker = try cluster.coordinator(of: producer)
             addedCount += 1
             let _: EndTxnResponse = try cluster.ask(broker, producer.end(false), version: 3)
         }
         cluster.pass(milliseconds: 200)
         #expect(addedCount == 12 && usedBytes(leader) == Self.limitBytes)
+    }
+
+    @Test func aLocalShortageLeavesAnEarlierReservationAtALeader() throws {
+        let (cluster, producer, local, remote) = try prepareSpreadPartitions()
+        #expect(try cluster.add([remote], for: producer) == [])
+        #expect(try cluster.fill(local) == 12)
+        #expect(
+            try cluster.add([local, remote], for: producer).first == .coordinatorLoadInProgress
+        )
+        #expect(try cluster.fill(remote) == 11)
+    }
+
+    @Test func aShortageAtALeaderFreesTheLocalReservation() throws {
+        let (cluster, producer, local, remote) = try prepareSpreadPartitions()
+        #expect(try cluster.fill(remote) == 12)
+        #expect(
+            try cluster.add([local, remote], for: producer).first == .coordinatorLoadInProgress
+        )
+        #expect(try cluster.fill(local) == 12)
+    }
+
+    @Test func aPartitionWhoseLeaderIsSilentDoesNotJoin() throws {
+        let (cluster, producer, _, remote) = try prepareSpreadPartitions()
+        let leader = try #require(cluster.leader(of: cluster.group(ofPartition: Int(remote))))
+        cluster.isolate(leader.shard.node)
+        #expect(try cluster.add([remote], for: producer) == [.coordinatorLoadInProgress])
+        cluster.rejoin(leader.shard.node)
+        cluster.pass(milliseconds: 5_000)
+        #expect(try cluster.add([remote], for: producer) == [])
+    }
+
+    /// Only `local` is on the node that coordinates the producer.
+    private func prepareSpreadPartitions() throws -> (
+        BrokerCluster, Transactor, local: Int32, remote: Int32
+    ) {
+        let cluster = BrokerCluster(partitionStateBytes: Self.limitBytes)
+        try cluster.prepareOrders(replicas: 1)
+        let producer = try cluster.beginTransactor("x")
+        let coordinator = try cluster.coordinator(of: producer)
+        let isLocal = try (0..<3).map {
+            try cluster.leader(of: cluster.group(ofPartition: $0)) === coordinator
+        }
+        let local = try #require(isLocal.firstIndex(of: true))
+        let remote = try #require(isLocal.firstIndex(of: false))
+        return (cluster, producer, Int32(local), Int32(remote))
     }
 
     @Test func anAdminsMarkersAddNoProducersBeyondTheBudget() throws {
@@ -103,5 +145,32 @@ import Testing
             #expect(response.errorCodes == (producer < 12 ? [] : [.kafkaStorageError]))
         }
         #expect(usedBytes(broker) == Self.limitBytes)
+    }
+}
+
+extension BrokerCluster {
+    fileprivate func coordinator(of producer: Transactor) throws -> Broker {
+        try #require(leader(of: group(coordinating: producer.id)))
+    }
+
+    fileprivate func beginTransactor(_ id: String) throws -> Transactor {
+        var producer = Transactor(ByteSlice(id), .old)
+        producer.become(try ask(coordinator(of: producer), producer.initProducer, version: 4))
+        return producer
+    }
+
+    fileprivate func add(_ partitions: [Int32], for producer: Transactor) throws -> [KafkaErrorCode]
+    {
+        let request = producer.add("orders", partitions)
+        let response: AddPartitionsToTxnResponse =
+            try ask(coordinator(of: producer), request, version: 3)
+        return response.errorCodes
+    }
+
+    /// Adds the partition to new transactions, and returns for how many it had room.
+    fileprivate func fill(_ partition: Int32) throws -> Int {
+        try (0..<14).count {
+            try add([partition], for: beginTransactor("t\(partition)-\($0)")).isEmpty
+        }
     }
 }

@@ -4,14 +4,15 @@ internal import MartletGroups
 internal import MartletModel
 internal import MartletSessions
 
-/// Asks a node to charge its replicas of some partitions for a producer's markers.
+/// Asks a node to charge its replicas of some partitions for a producer's markers: all of them, or none.
 struct ReservationRequest: PeerRequest, Equatable, Sendable {
     static let kind = PeerMessageKind.producerReservation
 
-    struct Response: PeerPayload, Equatable {
-        let hasRoom: Bool
+    struct Response: PeerPayload, Equatable, Sendable {
+        /// False if a partition has no room, or no replica on that node.
+        let isReserved: Bool
 
-        func write(to writer: inout ByteWriter) { writer.byte(hasRoom ? 1 : 0) }
+        func write(to writer: inout ByteWriter) { writer.byte(isReserved ? 1 : 0) }
     }
 
     let producer: ProducerID
@@ -35,58 +36,92 @@ extension ReservationRequest {
         while !reader.isAtEnd { groups.append(GroupID(try reader.integer())) }
         self.groups = groups
     }
-
-    fileprivate func narrowed(to groups: [GroupID]) -> Self {
-        Self(producer: producer, groups: groups, isCancellation: isCancellation)
-    }
 }
 
 extension ReservationRequest.Response {
-    init(from reader: inout ByteReader) throws(DecodeError) { hasRoom = try reader.byte() != 0 }
+    init(from reader: inout ByteReader) throws(DecodeError) { isReserved = try reader.byte() != 0 }
+}
+
+/// The replicas that were charged for one request.
+///
+/// A replica only counts a producer's requests, so a cancellation anywhere else would take back another one.
+struct Reservation: Sendable {
+    fileprivate let producer: ProducerID
+    fileprivate var groupsByNode: [NodeID: [GroupID]] = [:]
 }
 
 /// Finds memory for a producer in partitions before they join its transaction, whose markers will add it.
 ///
-/// This node decides for the partitions that it holds, and their leaders for the others. A leader that is
-/// unknown, too old or silent does not hold up the transaction.
+/// This node decides for the partitions that it holds, and their leaders for the others. Before feature
+/// level `scale`, leaders cannot be asked.
 struct ProducerReserver: RequestHandler {
     private struct Target: PartitionWork { let group: GroupID? }
 
+    /// `hasRoom` is nil if this node has no replica of the partition.
+    private typealias LocalResult = (group: GroupID, hasRoom: Bool?)
+
     unowned let context: HandlerContext
 
-    func reserve(_ request: ReservationRequest, completion: @escaping (_ hasRoom: Bool) -> Void) {
-        guard shard.partitions.resources.stateMemory.isLimited else { return completion(true) }
-        reserveLocally(request) { results in
-            guard !results.contains(false) else { return completion(false) }
-            let remote = zip(request.groups, results).filter { $1 == nil }.map(\.0)
-            guard !remote.isEmpty else { return completion(true) }
-            let rest = request.narrowed(to: remote)
+    /// Passes nil if a partition has no room, or if its leader is unknown or does not answer.
+    func reserve(
+        _ producer: ProducerID,
+        in groups: [GroupID],
+        completion: @escaping (Reservation?) -> Void
+    ) {
+        guard shard.partitions.resources.stateMemory.isLimited else {
+            return completion(Reservation(producer: producer))
+        }
+        applyLocally(ReservationRequest(producer: producer, groups: groups)) { results in
+            let local = localPart(of: results, for: producer)
+            guard results.allSatisfy({ $0.hasRoom != false }) else {
+                cancel(local)
+                return completion(nil)
+            }
+            let remote = results.filter { $0.hasRoom == nil }.map(\.group)
+            guard !remote.isEmpty else { return completion(local) }
             context.router.call(
                 .home,
-                { ProducerReserver(context: $0.context).askLeaders(rest, completion: $1) },
+                { ProducerReserver(context: $0.context).extend(local, to: remote, completion: $1) },
                 completion: completion
             )
         }
     }
 
     /// Frees what `reserve` has charged, after the partitions have not joined the transaction.
-    func cancel(_ request: ReservationRequest) {
-        var cancellation = request
-        cancellation.isCancellation = true
-        reserve(cancellation) { _ in }
+    func cancel(_ reservation: Reservation) {
+        for node in reservation.groupsByNode.keys.sorted() {
+            guard let groups = reservation.groupsByNode[node], !groups.isEmpty else { continue }
+            let request = ReservationRequest(
+                producer: reservation.producer,
+                groups: groups,
+                isCancellation: true
+            )
+            context.router.call(
+                .home,
+                { front, completion in
+                    front.context.peers.call(request, at: node, completion: completion)
+                },
+                completion: { (_: ReservationRequest.Response?) in }
+            )
+        }
     }
 
     func serve(
         _ request: ReservationRequest,
         completion: @escaping (ReservationRequest.Response) -> Void
     ) {
-        reserveLocally(request) { completion(.init(hasRoom: !$0.contains(false))) }
+        applyLocally(request) { results in
+            let isReserved = results.allSatisfy { $0.hasRoom == true }
+            if !isReserved, !request.isCancellation {
+                cancel(localPart(of: results, for: request.producer))
+            }
+            completion(.init(isReserved: isReserved))
+        }
     }
 
-    /// Reports whether each partition has room; nil if this node has no replica of it.
-    private func reserveLocally(
+    private func applyLocally(
         _ request: ReservationRequest,
-        completion: @escaping ([Bool?]) -> Void
+        completion: @escaping ([LocalResult]) -> Void
     ) {
         context.router.scatter(
             request.groups.map(Target.init),
@@ -99,23 +134,51 @@ struct ProducerReserver: RequestHandler {
                 }
                 completion(targets.map { $0.group.flatMap(change) })
             },
-            completion: completion
+            completion: { (rooms: [Bool?]) in
+                completion(zip(request.groups, rooms).map { (group: $0, hasRoom: $1) })
+            }
         )
     }
 
-    private func askLeaders(_ request: ReservationRequest, completion: @escaping (Bool) -> Void) {
-        guard let level = shard.metadata?.level, level >= .scale else { return completion(true) }
+    private func localPart(of results: [LocalResult], for producer: ProducerID) -> Reservation {
+        let charged = results.filter { $0.hasRoom == true }.map(\.group)
+        return Reservation(producer: producer, groupsByNode: [shard.node: charged])
+    }
+
+    /// Adds the partitions' leaders to the reservation, or else cancels it.
+    ///
+    /// What a silent leader may have charged is left to expire.
+    private func extend(
+        _ local: Reservation,
+        to groups: [GroupID],
+        completion: @escaping (Reservation?) -> Void
+    ) {
+        guard let level = shard.metadata?.level, level >= .scale else { return completion(local) }
+        shard.requestLeaders(of: groups)
         var groupsByLeader: [NodeID: [GroupID]] = [:]
-        for group in request.groups {
-            guard let leader = shard.seekLeader(of: group)?.node else { continue }
+        for group in groups {
+            guard let leader = shard.leader(of: group)?.node else {
+                cancel(local)
+                return completion(nil)
+            }
             groupsByLeader[leader, default: []].append(group)
         }
-        let results = ResultCollector<Bool>(count: groupsByLeader.count) {
-            completion(!$0.contains(false))
+        let leaders = groupsByLeader.keys.sorted()
+        let results = ResultCollector<Bool>(count: leaders.count) { results in
+            var reservation = local
+            for (leader, isReserved) in zip(leaders, results) where isReserved {
+                reservation.groupsByNode[leader, default: []] += groupsByLeader[leader] ?? []
+            }
+            guard results.contains(false) else { return completion(reservation) }
+            cancel(reservation)
+            completion(nil)
         }
-        for (slot, leader) in groupsByLeader.keys.sorted().enumerated() {
-            let part = request.narrowed(to: groupsByLeader[leader] ?? [])
-            context.peers.call(part, at: leader) { results.set($0?.hasRoom ?? true, at: slot) }
+        for (slot, leader) in leaders.enumerated() {
+            let part = ReservationRequest(
+                producer: local.producer,
+                groups: groupsByLeader[leader] ?? []
+            )
+            context.peers.call(part, at: leader) { results.set($0?.isReserved == true, at: slot) }
         }
     }
 }

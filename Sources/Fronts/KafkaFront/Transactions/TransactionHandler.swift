@@ -131,14 +131,10 @@ struct TransactionHandler: RequestHandler {
             raisesEpoch: call.version >= 5,
             partitions: places
         )
-        let reservation = ReservationRequest(
-            producer: ProducerID(transaction.producerID),
-            groups: transaction.verifyOnly ? [] : places.compactMap(context.group)
-        )
+        let groups = transaction.verifyOnly ? [] : places.compactMap(context.group)
         let reserver = ProducerReserver(context: context)
-        reserver.reserve(reservation) { hasRoom in
-            guard hasRoom else {
-                reserver.cancel(reservation)
+        reserver.reserve(ProducerID(transaction.producerID), in: groups) { reservation in
+            guard let reservation else {
                 // Unlike KAFKA_STORAGE_ERROR, this code makes every client retry this request.
                 return completion(places.map { _ in .coordinatorLoadInProgress })
             }
