@@ -91,12 +91,21 @@ struct ClusterReconciler: Reconciler {
             in: cluster.key.namespace,
             selector: names.selector
         )
-        for claim in claims.items { try await client.patch(claim, metadata: owner) }
+        var secrets: [Secret] = []
         for key in names.secrets {
             guard let secret = try await client.get(Secret.self, key),
                 names.isManaged(secret.metadata)
             else { continue }
-            try await client.patch(secret, metadata: owner)
+            secrets.append(secret)
+        }
+        let plan = cluster.deletionPlan(
+            claims: claims.items.map(\.key.name),
+            secrets: secrets.map(\.key.name),
+            backups: try await client.list(Backup.self, in: cluster.key.namespace).items
+        )
+        try await environment.discard(plan, for: cluster) { _ in
+            for claim in claims.items { try await client.patch(claim, metadata: owner) }
+            for secret in secrets { try await client.patch(secret, metadata: owner) }
         }
     }
 

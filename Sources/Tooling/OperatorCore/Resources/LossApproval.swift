@@ -12,6 +12,35 @@ extension CustomResource {
     }
 }
 
+extension Cluster {
+    /// What `deletionPolicy: Delete` discards, given the names of the claims and Secrets that it deletes.
+    ///
+    /// The nodes are not asked, because a cluster that cannot start must still be deletable.
+    public func deletionPlan(claims: [String], secrets: [String], backups: [Backup]) -> LossPlan {
+        var plan = LossPlan("delete cluster \(key.name)")
+        if !claims.isEmpty {
+            plan.effects.append("all data in \(LossPlan.excerpt(of: claims)) is deleted")
+        }
+        if !secrets.isEmpty {
+            plan.effects.append("the Secrets \(LossPlan.excerpt(of: secrets)) are deleted")
+        }
+        let hasStore = ["backup-store", "object-store"].contains { spec?.settings?[$0] != nil }
+        let retained = backups.filter {
+            $0.clusterKey == key && $0.status.backup != nil && !$0.isDeleting
+                && $0.spec?.deletionPolicy != .delete
+        }
+        guard !claims.isEmpty, !hasStore, !retained.isEmpty else { return plan }
+        plan.add(
+            .unknown,
+            "backups",
+            "the settings name no backup-store, so the volumes may have the only copy of the Backups "
+                + LossPlan.excerpt(of: retained.map(\.key.name)),
+            fix: "copy them from the volumes, and delete those resources"
+        )
+        return plan
+    }
+}
+
 extension LossPlan {
     /// Throws if discarding the member has a risk.
     ///
