@@ -78,6 +78,9 @@ enum Limits {
     /// A DATA frame forced below this many bytes by a small window costs more than it carries.
     static let tinyFragmentBytes = 16
 
+    /// How long the answer to grpc-go's bandwidth PING waits while flow control holds nothing back.
+    static let bandwidthPingDelayMilliseconds: UInt64 = 1_000
+
     /// Debug text taken from a GOAWAY.
     static let goAwayTextBytesMax = 1_024
 

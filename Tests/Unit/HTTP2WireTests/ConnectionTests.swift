@@ -189,6 +189,24 @@ import Testing
         #expect(server.recorder.events == [.ping(42)])
     }
 
+    @Test func aBandwidthPingIsAnsweredAfterASecond() {
+        let (server, payload) = (ServerUnderTest(), [2, 4, 16, 16, 9, 14, 7, 7] as [UInt8])
+        server.say(RawFrame.frame(6, 0, 0, payload), at: 500)
+        server.connection.answerBandwidthPing(atMilliseconds: 1_499)
+        #expect(server.frames() == [])
+        for _ in 0..<2 { server.connection.answerBandwidthPing(atMilliseconds: 1_500) }
+        #expect(server.frames() == [WrittenFrame(type: 6, flags: 1, stream: 0, payload: payload)])
+    }
+
+    @Test func aBandwidthPingIsAnsweredOnceAResponseNeedsALargerWindow() {
+        let server = ServerUnderTest()
+        server.say(RawFrame.frame(6, 0, 0, [2, 4, 16, 16, 9, 14, 7, 7]))
+        server.say(RawFrame.headers(1, RawFrame.unary, endStream: true))
+        server.connection.respondUnary(StreamID(1), ByteSlice([UInt8](repeating: 0, count: 70_000)))
+        server.connection.answerBandwidthPing(atMilliseconds: 0)
+        #expect(server.frames().last?.type == 6)
+    }
+
     @Test func unknownFramesAndPrioritiesAreIgnored() {
         let server = ServerUnderTest()
         server.say(

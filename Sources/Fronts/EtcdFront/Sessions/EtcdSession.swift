@@ -121,7 +121,7 @@ public final class EtcdSession: ProtocolSession {
             if missingPrefaceBytes <= 0 { closeAt = nil }
         }
         connection.inflater.beginRead()
-        http.receive(bytes, atMilliseconds: context.now.number / 1_000_000, into: self)
+        http.receive(bytes, atMilliseconds: milliseconds, into: self)
     }
 
     public func readCompleted() { flushNow() }
@@ -154,6 +154,8 @@ public final class EtcdSession: ProtocolSession {
         gateway.take()?.forgetAll()
         connection.close()
     }
+
+    private var milliseconds: UInt64 { context.now.number / 1_000_000 }
 
     private func flushNow() {
         connection.scheduleFlush()
@@ -222,6 +224,7 @@ extension EtcdSession: CallTransport {
 
     func flush() {
         guard let channel else { return }
+        if phase == .serving { http.answerBandwidthPing(atMilliseconds: milliseconds) }
         var hasWritten = false
         while http.hasOutput, channel.isWritable {
             http.drainOutput { bytes in
@@ -245,6 +248,9 @@ extension EtcdSession: CallTransport {
         if exchange(&isPausedForMove, with: false) {
             connection.affinity.restart(afterAttempt: true)
             channel?.resumeReading()
+        }
+        if phase == .serving, http.answerBandwidthPing(atMilliseconds: milliseconds) {
+            connection.scheduleFlush()
         }
         if let closeAt, context.now >= closeAt { channel?.close() }
     }

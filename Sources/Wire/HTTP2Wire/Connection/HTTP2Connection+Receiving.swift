@@ -2,15 +2,16 @@ extension HTTP2Connection {
     struct Dispatcher<Sink: HTTP2EventSink>: FrameHandler {
         let connection: HTTP2Connection
         let sink: Sink
+        let now: UInt64
 
         func handle(_ frame: Frame) throws(HTTP2Failure) {
-            try connection.dispatch(frame, into: sink)
+            try connection.dispatch(frame, atMilliseconds: now, into: sink)
         }
     }
 
     /// Takes bytes as they came from the socket, in any portions, and tells the sink what they mean.
     ///
-    /// `now` is a monotonic clock, used only to refill the budgets against floods. Must not be
+    /// `now` is a monotonic clock, for the budgets against floods and for bandwidth PINGs. Must not be
     /// called from within an event.
     public func receive<Sink: HTTP2EventSink>(
         _ bytes: UnsafeRawBufferPointer,
@@ -23,7 +24,7 @@ extension HTTP2Connection {
         defer { isReceiving = false }
         budgets.advance(toMilliseconds: now)
         do throws(HTTP2Failure) {
-            try reader.read(bytes, Dispatcher(connection: self, sink: sink))
+            try reader.read(bytes, Dispatcher(connection: self, sink: sink, now: now))
         } catch {
             guard !isClosed else { return }
             close(error)
@@ -33,6 +34,7 @@ extension HTTP2Connection {
 
     private func dispatch<Sink: HTTP2EventSink>(
         _ frame: Frame,
+        atMilliseconds now: UInt64,
         into sink: Sink
     ) throws(HTTP2Failure) {
         switch frame.type {
@@ -41,7 +43,7 @@ extension HTTP2Connection {
         case .continuation: throw HTTP2Failure(.protocolError, "CONTINUATION without HEADERS")
         case .windowUpdate: try receiveWindowUpdate(frame, into: sink)
         case .settings: try receiveSettings(frame, into: sink)
-        case .ping: try receivePing(frame, into: sink)
+        case .ping: try receivePing(frame, atMilliseconds: now, into: sink)
         case .resetStream: try receiveReset(frame, into: sink)
         case .goAway: try receiveGoAway(frame, into: sink)
         case .priority: try spendControl("PRIORITY frames")
@@ -124,13 +126,13 @@ extension HTTP2Connection {
 
     private func receivePing<Sink: HTTP2EventSink>(
         _ frame: Frame,
+        atMilliseconds now: UInt64,
         into sink: Sink
     ) throws(HTTP2Failure) {
         let word = UInt64(frame.payload.integer(at: 0)) << 32 | UInt64(frame.payload.integer(at: 4))
         guard frame.flags.contains(.acknowledge) else {
             guard budgets.pings.spend() else { throw .flood("PING frames") }
-            frames.writePing(word, isAcknowledgement: true)
-            return
+            return answerPing(word, atMilliseconds: now)
         }
         try spendControl("PING acknowledgements")
         if word == Self.shutdownPing, shutdown == .announced {

@@ -41,6 +41,7 @@ public import MartletBytes
 ///
 ///     /// Also after replies given outside of `receive`, once for all of them.
 ///     func flush() {
+///         connection.answerBandwidthPing(atMilliseconds: clock.milliseconds)  // and on a timer
 ///         while connection.hasOutput, channel.isWritable {
 ///             connection.drainOutput { channel.write($0) }
 ///             connection.resumeSending(into: self)
@@ -98,6 +99,9 @@ public final class HTTP2Connection {
     /// The last stream named in the final GOAWAY that was sent, and in the peer's latest.
     var lastTakenStream = UInt32.max
     var goAwayStream: UInt32?
+
+    /// When the bandwidth PING that waits must be answered, in milliseconds.
+    var bandwidthPingDue: UInt64?
 
     /// The failure that closed the connection.
     public internal(set) var failure: HTTP2Failure?
