@@ -190,9 +190,12 @@ public final class ReplicationEngine {
             proposals.receiveRefusal(of: sequence, reason, in: replica)
         case .proposalReturned(_, let sequence, let payload):
             proposals.receiveReturn(of: sequence, payload, in: replica)
-        case .read(_, let sequence): reads.receiveRequest(sequence, from: node, in: replica)
+        case .read(_, let sequence, let isWitness):
+            reads.receiveRequest(sequence, from: node, isWitness: isWitness, in: replica)
         case .readReply(_, let sequence, let index):
             reads.finishRound(sequence, at: index, in: replica)
+        case .witnessedReadReply(_, let sequence, let index, let term):
+            reads.finishRound(sequence, at: replica.raft.witnesses(term) ? index : nil, in: replica)
         case .snapshotChunk(_, let chunk):
             // Raft would ignore such a snapshot after the state machine had been replaced.
             guard chunk.metadata.isPlausible(in: chunk.term) else { return }

@@ -53,6 +53,7 @@ enum PeerFrameFormat {
         case leads = 25
         case note = 26
         case appendReceived = 27
+        case witnessedReadReply = 28
     }
 
     static let kindMask: UInt8 = 0x1f
@@ -60,7 +61,7 @@ enum PeerFrameFormat {
     /// The replicas of the raft item before.
     static let sameReplicas: UInt8 = 0x20
 
-    /// A pre-vote; or: an optional number is present; or: who gets the entries is to say so at once.
+    /// Marks a pre-vote, a present optional number, an append that wants a receipt, or a witness's read.
     static let first: UInt8 = 0x40
 
     /// The vote is granted; or: it is asked for as the leader wants it; or: the last heartbeat.

@@ -64,11 +64,15 @@ public struct PeerFrameReader: Sendable {
                 payload: try reader.lengthPrefixed()
             )
         case .read:
-            return .read(group, sequence: try reader.varint())
+            let isWitness = head & PeerFrameFormat.first != 0
+            return .read(group, sequence: try reader.varint(), isWitness: isWitness)
         case .readReply:
             let sequence = try reader.varint()
             let index = head & PeerFrameFormat.first == 0 ? nil : try index()
             return .readReply(group, sequence: sequence, index: index)
+        case .witnessedReadReply:
+            let (sequence, index) = (try reader.varint(), try index())
+            return .witnessedReadReply(group, sequence: sequence, index: index, term: try term())
         case .snapshotChunk:
             return .snapshotChunk(group, try chunk())
         case .snapshotProgress:
@@ -168,8 +172,7 @@ public struct PeerFrameReader: Sendable {
             let repair = RepairID(try reader.varint())
             return .repairPoint(RepairPoint(repair: repair, index: try index()))
         case .nodeHeartbeat, .watermark, .leads, .proposal, .proposalRefused, .proposalReturned,
-            .read,
-            .readReply, .snapshotChunk, .snapshotProgress, .note:
+            .read, .readReply, .witnessedReadReply, .snapshotChunk, .snapshotProgress, .note:
             throw .malformed("item is not a Raft message")
         }
     }

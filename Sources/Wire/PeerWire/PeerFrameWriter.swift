@@ -138,13 +138,17 @@ public struct PeerFrameWriter: Sendable {
             head(.proposalReturned, group)
             writer.varint(sequence)
             lengthPrefixed(payload)
-        case .read(let group, let sequence):
-            head(.read, group)
+        case .read(let group, let sequence, let isWitness):
+            head(.read, group, flags: isWitness ? PeerFrameFormat.first : 0)
             writer.varint(sequence)
         case .readReply(let group, let sequence, let index):
             head(.readReply, group, flags: index == nil ? 0 : PeerFrameFormat.first)
             writer.varint(sequence)
             if let index { writer.varint(index.number) }
+        case .witnessedReadReply(let group, let sequence, let index, let term):
+            head(.witnessedReadReply, group)
+            writer.varint(sequence)
+            writer.varints(index.number, term.number)
         case .snapshotChunk(let group, let chunk):
             head(.snapshotChunk, group)
             append(chunk)

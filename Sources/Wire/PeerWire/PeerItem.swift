@@ -29,10 +29,15 @@ public enum PeerItem: Sendable, Equatable {
     case proposalReturned(GroupID, sequence: UInt64, payload: ByteSlice)
 
     /// Asks the leader from which index a linearizable read may be served.
-    case read(GroupID, sequence: UInt64)
+    ///
+    /// With `isWitness`, the sender also accepts a `witnessedReadReply`. Older versions ignore that flag.
+    case read(GroupID, sequence: UInt64, isWitness: Bool = false)
 
     /// No index if the asked node does not lead, or stopped leading before it was sure.
     case readReply(GroupID, sequence: UInt64, index: LogIndex?)
+
+    /// A read index that is valid only if its receiver `witnesses` the leader's term.
+    case witnessedReadReply(GroupID, sequence: UInt64, index: LogIndex, term: Term)
 
     case snapshotChunk(GroupID, SnapshotChunk)
     case snapshotProgress(GroupID, SnapshotProgress)

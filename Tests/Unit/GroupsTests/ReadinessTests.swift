@@ -56,7 +56,7 @@ import Testing
         _ = try settle(cluster)
         let leader = cluster.electLeader()
         cluster[3].isCutOff = false
-        cluster[3].losesItem = { if case .readReply = $0 { true } else { false } }
+        cluster[3].losesItem = { $0.isReadReply }
         cluster.tick(40)
         cluster.put("key", "later", at: leader, as: 2)
         cluster.tick(5)
@@ -74,7 +74,7 @@ import Testing
         cluster.tick(120)
         #expect(readiness(of: node, in: cluster) == [.cutOff, .cutOff])
         cluster[node].isCutOff = false
-        cluster[node].losesItem = { if case .readReply = $0 { true } else { false } }
+        cluster[node].losesItem = { $0.isReadReply }
         cluster.tick(40)
         #expect(readiness(of: node, in: cluster) == [.catchingUp, .catchingUp])
         cluster[node].losesItem = nil
@@ -112,5 +112,14 @@ import Testing
         let engine = cluster[node].shard.engine
         engine.receive(.snapshotChunk(.defaultKeyspace, chunk), for: .defaultKeyspace, from: leader)
         #expect(readiness(of: node, in: cluster) == [.current, .catchingUp])
+    }
+}
+
+extension PeerItem {
+    fileprivate var isReadReply: Bool {
+        switch self {
+        case .readReply, .witnessedReadReply: true
+        default: false
+        }
     }
 }

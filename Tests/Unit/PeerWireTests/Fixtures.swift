@@ -28,7 +28,7 @@ struct RandomItems {
 
     mutating func item() -> PeerItem {
         let group = GroupID(anyNumber())
-        switch Int.random(in: 0..<19, using: &numbers) {
+        switch Int.random(in: 0..<20, using: &numbers) {
         case 15: return .nodeHeartbeat(nodeHeartbeat())
         case 16: return .watermark(watermark())
         case 17: return .leads(group, Term(bounded()))
@@ -38,7 +38,10 @@ struct RandomItems {
         case 1:
             let reason = ProposalRefusal.allCases.randomElement(using: &numbers) ?? .notLeader
             return .proposalRefused(group, sequence: anyNumber(), reason: reason)
-        case 2: return .read(group, sequence: anyNumber())
+        case 2: return .read(group, sequence: anyNumber(), isWitness: Bool.random(using: &numbers))
+        case 19:
+            let (index, term) = (LogIndex(bounded()), Term(bounded()))
+            return .witnessedReadReply(group, sequence: anyNumber(), index: index, term: term)
         case 3:
             let index = Bool.random(using: &numbers) ? LogIndex(bounded()) : nil
             return .readReply(group, sequence: anyNumber(), index: index)

@@ -102,7 +102,7 @@ import Testing
     }
 
     @Test func unknownKindsAreRefused() {
-        for kind: UInt8 in [0, 12, 15, 28, 31] {
+        for kind: UInt8 in [0, 12, 15, 29, 31] {
             var writer = ByteWriter(appendingTo: [1, 0, 0, 0, 0, 0, 0, 0, 0, kind, 0])
             writer.integer(UInt32(0))
             #expect(throws: DecodeError.malformed("unknown item kind \(kind)")) {

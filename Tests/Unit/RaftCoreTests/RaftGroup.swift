@@ -112,6 +112,12 @@ extension RaftGroup {
         var outcome = ReadOutcome.notLeader(nil)
         change(replica) { outcome = $0.read(request) }
         if outcome == .accepted { reads[request] = observer.lastCommitted }
+        for witness in replicas
+        where witness != replica && self[witness].raft.witnesses(self[replica].raft.term) {
+            var leader = self[replica].raft
+            guard let index = leader.readIndex(witnessedBy: witness) else { continue }
+            observer.readServed(at: index, asked: observer.lastCommitted)
+        }
     }
 
     /// Takes what is to be done: sends, begins to write, applies, answers reads.

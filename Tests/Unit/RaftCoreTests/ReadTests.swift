@@ -1,3 +1,4 @@
+import MartletBytes
 import MartletModel
 import MartletRaftCore
 import Testing
@@ -96,6 +97,37 @@ import Testing
         raft.hear(.beat(), from: two, term: 9)
         #expect(raft.takeReady().droppedReads == [ReadRequest(7), ReadRequest(8)])
         #expect(raft.read(ReadRequest(9)) == .notLeader(two))
+    }
+
+    @Test func aWitnessGetsAnIndexWithoutARoundOnlyIfItCompletesAQuorum() {
+        var raft = settledLeader()
+        #expect(raft.readIndex(witnessedBy: two) == LogIndex(1))
+        #expect(raft.takeReady().messages.isEmpty)
+        #expect(raft.readIndex(witnessedBy: four) == nil)
+        var ofFive = settledLeader(of: [one, two, three, four, five])
+        #expect(ofFive.readIndex(witnessedBy: two) == nil)
+    }
+
+    @Test func aWitnessGetsNoIndexFromANewOrQuiescentOrFormerLeader() {
+        var new = leader(log: log(1, 1))
+        #expect(new.readIndex(witnessedBy: two) == nil)
+        var raft = settledLeader()
+        raft.quiesce()
+        #expect(raft.readIndex(witnessedBy: two) == nil)
+        raft.hear(.beat(), from: two, term: 9)
+        #expect(raft.readIndex(witnessedBy: two) == nil)
+    }
+
+    @Test func aWitnessLearnsOfItsIndexWhileABatchWaits() {
+        var raft = settledLeader()
+        _ = raft.propose("a", kind: .command)
+        _ = raft.settle()
+        _ = raft.propose("b", kind: .command)
+        raft.isBatching = true
+        raft.hear(.accepted(2), from: two)
+        #expect(raft.takeReady().messages.isEmpty)
+        #expect(raft.readIndex(witnessedBy: two) == LogIndex(2))
+        #expect(raft.takeReady().messages.to(two) == [.entries(after: 2, of: 1, commit: 2)])
     }
 
     @Test func readsBeyondTheLimitAreRefused() {

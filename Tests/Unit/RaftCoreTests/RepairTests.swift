@@ -26,6 +26,10 @@ import Testing
         .repairPoint(RepairPoint(repair: RepairID(repair), index: LogIndex(index)))
     }
 
+    @Test func aDamagedReplicaWitnessesNoRead() {
+        #expect(replica(term: 1).witnesses(Term(1)) && !damaged().witnesses(Term(1)))
+    }
+
     @Test func aDamagedReplicaDoesNotStandForElection() {
         var raft = damaged()
         raft.tick(50)

@@ -162,7 +162,8 @@ extension PeerItem {
         case .nodeHeartbeat, .watermark, .note: nil
         case .leads(let group, _), .raft(let group, _), .proposal(let group, _),
             .proposalRefused(let group, _, _), .proposalReturned(let group, _, _),
-            .read(let group, _), .readReply(let group, _, _), .snapshotChunk(let group, _),
+            .read(let group, _, _), .readReply(let group, _, _),
+            .witnessedReadReply(let group, _, _, _), .snapshotChunk(let group, _),
             .snapshotProgress(let group, _):
             group
         }

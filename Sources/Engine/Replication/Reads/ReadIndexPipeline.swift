@@ -42,12 +42,24 @@ public final class ReadIndexPipeline {
             submit(replica.reads.openRound(at: context.tick), in: replica)
         } else if replica.reads.mayAskLeader(at: context.tick) {
             let number = replica.reads.openRound(at: context.tick)
-            peers.send(.read(replica.id, sequence: number), to: leader)
+            let isWitness = replica.raft.mayWitnessReads
+            peers.send(.read(replica.id, sequence: number, isWitness: isWitness), to: leader)
         }
     }
 
-    /// Opens a round on behalf of a follower.
-    func receiveRequest(_ sequence: UInt64, from node: NodeID, in replica: Replica) {
+    /// Opens a round on behalf of a follower, unless the follower itself can confirm this leader.
+    func receiveRequest(_ sequence: UInt64, from node: NodeID, isWitness: Bool, in replica: Replica)
+    {
+        if isWitness, let index = replica.raft.readIndex(witnessedBy: ReplicaID(node.number)) {
+            let (id, term) = (replica.id, replica.raft.term)
+            let reply = PeerItem.witnessedReadReply(
+                id,
+                sequence: sequence,
+                index: index,
+                term: term
+            )
+            return peers.send(reply, to: node)
+        }
         guard replica.isLeader, replica.reads.roundCount < ReplicationLimits.readRoundsMax else {
             return peers.send(.readReply(replica.id, sequence: sequence, index: nil), to: node)
         }
