@@ -3,8 +3,11 @@ internal import MartletRaftCore
 
 /// Applies each leader's `BatchPolicy`, and steps the leaders again whose batches are due.
 final class ProposalBatcher {
-    /// With this much in progress, a round's fixed cost no longer matters.
-    private static let uncommittedBytesMax = 32 << 10
+    /// With this much of a partition's records in progress, a round's fixed cost no longer matters.
+    private static let uncommittedRecordBytesMax = 32 << 10
+
+    /// The same for other groups, whose many clients would otherwise each start a round.
+    private static let uncommittedBytesMax = 512 << 10
 
     /// No batch is due before this time; nil if none waits.
     private(set) var deadline: Instant?
@@ -24,10 +27,12 @@ final class ProposalBatcher {
             replica.raft.isBatching = true
             return
         }
+        let bytesMax =
+            replica.bulkMachine == nil ? Self.uncommittedBytesMax : Self.uncommittedRecordBytesMax
         // A client that does not wait for commits would look like several.
         let mayWait =
             !replica.proposals.hasUnsyncedWaiters
-            && replica.raft.uncommittedBytes < Self.uncommittedBytesMax
+            && replica.raft.uncommittedBytes < bytesMax
         let log = BatchPolicy.Log(
             committed: replica.raft.commitIndex,
             written: replica.raft.writtenIndex,
