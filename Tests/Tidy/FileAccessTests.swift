@@ -15,7 +15,7 @@ struct FileAccessTests {
         "flock", "mkdir", "mkdirat", "mkdtemp", "mkstemp", "rmdir", "unlinkat", "renameat",
         "linkat", "symlink", "readlink", "realpath", "getcwd", "chmod", "fchmod", "chown",
         "martlet_sync_all", "martlet_file_system", "martlet_begin_writing", "martlet_punch_hole",
-        "martlet_set_direct",
+        "martlet_set_direct", "mincore",
     ]
 
     /// Library calls that hide errors or read files themselves, and the arguments of open(2) and access(2).

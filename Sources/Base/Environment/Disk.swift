@@ -75,6 +75,16 @@ public protocol Disk: AnyObject {
     /// The same file for whoever sends from it; nil if it cannot be, or as many are shared as may.
     func share(_ file: FileID) -> SharedFile?
 
+    /// As `share`, for a file that gets holes, which must wait for `recall` (ADR 114).
+    ///
+    /// Call this before verifying the bytes that are to be sent.
+    func lend(_ file: FileID) -> SharedFile?
+
+    /// Stops `lend` until `file` is closed, and returns whether holes may be punched in `ranges`.
+    ///
+    /// The result is false while the file is lent, or a socket may still hold those bytes.
+    func recall(_ file: FileID, ranges: [Range<Int>]) -> Bool
+
     /// All slices, one behind the other, from `offset`.
     func write(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError)
 
@@ -125,6 +135,10 @@ public protocol Disk: AnyObject {
 extension Disk {
     /// What is no system's file is read.
     public func share(_ file: FileID) -> SharedFile? { nil }
+
+    public func lend(_ file: FileID) -> SharedFile? { nil }
+
+    public func recall(_ file: FileID, ranges: [Range<Int>]) -> Bool { true }
 
     /// Where nothing is cached, the two are the same.
     public func append(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {

@@ -54,6 +54,12 @@ public final class EncryptedDisk<Base: Disk>: Disk {
         files[file] == nil ? base.share(file) : nil
     }
 
+    public func lend(_ file: FileID) -> SharedFile? { files[file] == nil ? base.lend(file) : nil }
+
+    public func recall(_ file: FileID, ranges: [Range<Int>]) -> Bool {
+        base.recall(file, ranges: ranges)
+    }
+
     public func write(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
         guard let encrypted = files[file] else { return try base.write(file, at: offset, slices) }
         try encrypted.write(at: offset, slices)

@@ -225,8 +225,15 @@ public final class OpenFile: Sendable {
     /// Takes the file's exclusive lock, until it is closed; returns false if another holds it.
     @discardableResult
     public func lock(waits: Bool) throws(FileError) -> Bool {
+        try lock(LOCK_EX | (waits ? 0 : LOCK_NB))
+    }
+
+    /// Takes a shared lock, until the file and its duplicates are closed; false if that would wait.
+    public func lockShared() throws(FileError) -> Bool { try lock(LOCK_SH | LOCK_NB) }
+
+    private func lock(_ operation: Int32) throws(FileError) -> Bool {
         do throws(FileError) {
-            try FileError.check("lock", path) { flock(descriptor, LOCK_EX | (waits ? 0 : LOCK_NB)) }
+            try FileError.check("lock", path) { flock(descriptor, operation) }
             return true
         } catch {
             guard error.code == EWOULDBLOCK else { throw error }

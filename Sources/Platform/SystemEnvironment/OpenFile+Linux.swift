@@ -61,6 +61,24 @@ extension OpenFile {
         }
     }
 
+    /// False if a system call filter forbids `isCached`.
+    static let canInspectCache = mincore(nil, 0, nil) == 0
+
+    /// Whether the page cache holds any byte of `ranges`, none of which may be empty.
+    func isCached(anyOf ranges: [Range<Int>]) throws(FileError) -> Bool {
+        guard let end = ranges.map(\.upperBound).max() else { return false }
+        let pageBytes = sysconf(Int32(_SC_PAGESIZE))
+        var pages = [UInt8](repeating: 0, count: (end - 1) / pageBytes + 1)
+        let start = mmap(nil, end, PROT_NONE, MAP_SHARED, descriptor, 0)
+        guard start != MAP_FAILED else { throw FileError("inspect", path, code: errno) }
+        defer { munmap(start, end) }
+        try FileError.check("inspect", path) { mincore(start, end, &pages) }
+        return ranges.contains { range in
+            let numbers = range.lowerBound / pageBytes...(range.upperBound - 1) / pageBytes
+            return pages[numbers].contains { $0 & 1 == 1 }
+        }
+    }
+
     /// Advises the kernel that `range` will be read soon, or not for a long time.
     func advise(_ range: Range<Int>, isNeeded: Bool) {
         let advice = isNeeded ? POSIX_FADV_WILLNEED : POSIX_FADV_DONTNEED

@@ -179,6 +179,16 @@ public final class SystemDisk: Disk {
         }
     }
 
+    public func lend(_ file: FileID) -> SharedFile? {
+        guard let handle = files[file.number]?.handle else { return nil }
+        return (try? FileLending.begin(on: handle)) == true ? share(file) : nil
+    }
+
+    public func recall(_ file: FileID, ranges: [Range<Int>]) -> Bool {
+        guard let handle = files[file.number]?.handle else { return false }
+        return (try? FileLending.recall(handle, ranges: ranges)) == true
+    }
+
     private static let sharedCount = Atomic(0)
     private static let sharedMax = Descriptors.budget.sharedFiles
 

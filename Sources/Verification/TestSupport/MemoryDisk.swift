@@ -11,6 +11,12 @@ public final class MemoryDisk: Disk {
 
         /// The length of the prefix that was evicted from the page cache.
         public var uncachedCount = 0
+
+        /// The ranges that were prefetched, and the sizes of all reads, in order.
+        public var prefetched: [Range<Int>] = []
+        public var readCounts: [Int] = []
+
+        fileprivate weak var loan: SharedFile?
     }
 
     public private(set) var files: [String: File] = [:]
@@ -66,6 +72,28 @@ public final class MemoryDisk: Disk {
     /// Returns a handle that cannot be sent from, so that readers take their zero-copy path.
     public func share(_ file: FileID) -> SharedFile? { SharedFile(descriptor: -1) { _ in } }
 
+    /// As `share`; the file cannot be recalled while the result is retained.
+    public func lend(_ file: FileID) -> SharedFile? {
+        let loan = open[file.number]?.loan ?? share(file)
+        open[file.number]?.loan = loan
+        return loan
+    }
+
+    public func recall(_ file: FileID, ranges: [Range<Int>]) -> Bool {
+        open[file.number]?.loan == nil
+    }
+
+    public func prefetch(_ file: FileID, in range: Range<Int>) {
+        open[file.number]?.prefetched.append(range)
+    }
+
+    public func punchHole(_ file: FileID, in range: Range<Int>) throws(DiskError) -> Bool {
+        let opened = try opened(file)
+        let hole = range.clamped(to: opened.bytes.indices)
+        opened.bytes.replaceSubrange(hole, with: [UInt8](repeating: 0, count: hole.count))
+        return true
+    }
+
     public func uncache(_ file: FileID, byteCount: Int) {
         // The kernel keeps dirty pages.
         guard let file = open[file.number] else { return }
@@ -76,6 +104,7 @@ public final class MemoryDisk: Disk {
 
     public func read(_ file: FileID, at offset: Int, count: Int) throws(DiskError) -> [UInt8] {
         let bytes = try opened(file).bytes
+        open[file.number]?.readCounts.append(count)
         return Array(bytes[min(offset, bytes.count)..<min(offset + count, bytes.count)])
     }
 
