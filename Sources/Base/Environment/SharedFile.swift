@@ -45,3 +45,7 @@ public struct FileBytes: Sendable, Equatable {
         left.bytes == right.bytes && left.position == right.position && left.file === right.file
     }
 }
+
+extension [FileBytes] {
+    public var byteCount: Int { reduce(0) { $0 + $1.bytes.count } }
+}

@@ -44,6 +44,7 @@ public final class PartitionService {
     public let diskSpace: DiskSpaceGuard
     public let repairs: RecordRepair
     private var isReclaiming = false
+    private var sharedReads = SharedReads()
 
     /// The partitions that may have reservations for producers.
     private var reserving: Set<GroupID> = []
@@ -292,9 +293,13 @@ extension PartitionService {
             return engine.context.refuse(waiter, .unknownGroup)
         }
         machine.wasRead = true
-        output.submit(
-            RecordRead(group: group, query: query, waiter: waiter, segments: machine.segments)
+        let read = RecordRead(
+            group: group,
+            query: query,
+            waiter: waiter,
+            segments: machine.segments
         )
+        if !sharedReads.join(read) { output.submit(read) }
     }
 
     public func completed(_ outcome: RecordReadOutcome) {
@@ -302,27 +307,29 @@ extension PartitionService {
         if case .extents = read.query {
             return finishScan(of: read.group, try? outcome.found.get())
         }
+        let reads = [read] + sharedReads.finish(read)
         switch outcome.found {
         case .success(let found):
             // Aborted transactions are known only for the current segments, so a compaction voids the result.
             let compaction = table[read.group]?.machine.segments.compaction
             guard compaction ?? read.segments.compaction == read.segments.compaction else {
-                return self.read(read.query, of: read.group, for: read.waiter)
+                for read in reads { self.read(read.query, of: read.group, for: read.waiter) }
+                return
             }
             engine.context.counters.recordReads += 1
-            if case .batches(let batches, _) = found {
-                engine.context.counters.recordBytesRead += UInt64(batches.bytes.count)
-            }
-            output.complete(read.waiter, with: .records(found))
+            engine.context.counters.recordBytesRead += UInt64(found.fetchedBytes)
+            for read in reads { output.complete(read.waiter, with: .records(found)) }
             if let segment = outcome.suspect { repairs.suspect(segment, of: read.group) }
-        case .failure(let error): failed(read, error, in: outcome.suspect)
+        case .failure(let error): for read in reads { failed(read, error, in: outcome.suspect) }
         }
     }
 
     /// The workers' queue was full, so the read did not start.
     public func refused(_ read: RecordRead) {
         if case .extents = read.query { return finishScan(of: read.group, nil) }
-        engine.context.refuse(read.waiter, .tooManyRequests)
+        for read in [read] + sharedReads.finish(read) {
+            engine.context.refuse(read.waiter, .tooManyRequests)
+        }
     }
 
     private func finishScan(of group: GroupID, _ found: RecordsFound?) {

@@ -8,12 +8,22 @@ public import MartletStreams
 // Records that are in segments only. A shard never waits for a disk, so whoever needs them asks it for
 // a `RecordRead`; the driver runs that beside the shard, and the waiter hears what was found.
 
+/// The form in which a reader can use batches; each costs one copy less than the one before.
+public enum RecordForm: Sendable, Equatable {
+    /// One slice.
+    case joined
+
+    /// Several slices.
+    case slices
+
+    /// Slices, and verified regions of files for sendfile(2).
+    case fileRegions
+}
+
 /// What is looked for among the records that a partition has on disk.
 public enum RecordQuery: Sendable, Equatable {
     /// Whole batches from the one that holds the offset on, all of which end before `end`.
-    ///
-    /// `mayBeLeft` in their file by a reader, who has checked them, for the system to send.
-    case batches(from: Offset, bytesMax: Int, before: Offset, mayBeLeft: Bool = false)
+    case batches(from: Offset, bytesMax: Int, before: Offset, form: RecordForm = .joined)
 
     /// The first batch with a record at or behind the offset whose latest is not earlier.
     case notBefore(timestamp: Int64, from: Offset)
@@ -38,13 +48,25 @@ public enum RecordQuery: Sendable, Equatable {
 /// What there is of it.
 public enum RecordsFound: Sendable, Equatable {
     /// Stamped batches, one behind the other.
-    case batches(FileBytes, offsets: Range<Offset>)
+    case batches(ByteSlice, offsets: Range<Offset>)
+
+    /// The same in parts, which only a query with another form than `joined` gets.
+    case parts([FileBytes], offsets: Range<Offset>)
 
     /// Batches from the object store, with the aborted transactions that the partition has forgotten.
     case remoteBatches(ByteSlice, offsets: Range<Offset>, aborted: [AbortedTransaction])
     case batch(StoredBatch)
     case extents(SegmentScan)
     case none
+
+    /// The size of the batches that were read from this node's disk for a `batches` query.
+    var fetchedBytes: Int {
+        switch self {
+        case .batches(let bytes, _): bytes.count
+        case .parts(let parts, _): parts.byteCount
+        case .remoteBatches, .batch, .extents, .none: 0
+        }
+    }
 }
 
 /// One query, for a thread that may wait for the disk.
@@ -131,7 +153,7 @@ public final class RecordReader<Storage: Disk> {
         var writer = ByteWriter(capacity: copy.byteCount)
         copy.writeBatches(to: &writer)
         let offsets = min(offset, first.baseOffset)..<last.lastOffset.next
-        return .batches(FileBytes(writer.slice), offsets: offsets)
+        return .batches(writer.slice, offsets: offsets)
     }
 
     private func find(
@@ -139,17 +161,16 @@ public final class RecordReader<Storage: Disk> {
         by reader: SegmentReader<Storage>
     ) throws(StorageError) -> RecordsFound {
         switch query {
-        case .batches(let offset, let wantedMax, let end, let mayBeLeft):
-            let bytesMax = mayBeLeft ? min(wantedMax, FileBytes.leftMax) : wantedMax
+        case .batches(let offset, let wantedMax, let end, let form):
+            let mayLeave = form == .fileRegions
+            let bytesMax = mayLeave ? min(wantedMax, FileBytes.leftMax) : wantedMax
             let range = try reader.range(from: offset, bytesMax: bytesMax, before: end)
             guard let range else { return .none }
             // From where it was asked: what lay there may have been compacted away.
             let start = min(offset, range.offsets.lowerBound)
             let offsets = start..<range.offsets.upperBound
-            if mayBeLeft, let left = try reader.left(range) {
-                return .batches(left, offsets: offsets)
-            }
-            return .batches(FileBytes(try reader.bytes(in: range)), offsets: offsets)
+            if form == .joined { return .batches(try reader.bytes(in: range), offsets: offsets) }
+            return .parts(try reader.parts(of: range, mayLeave: mayLeave), offsets: offsets)
         case .notBefore(let timestamp, let offset):
             let batch = try reader.firstBatch(notBefore: timestamp, from: offset)
             return batch.map { .batch($0) } ?? .none

@@ -39,8 +39,11 @@ public enum Limits {
     /// The read size for scanning a whole segment.
     static let bytesScannedAtOnce = 1 << 20
 
-    /// The read size for verifying checksums without keeping the data.
-    static let bytesCheckedAtOnce = 64 << 10
+    /// The fetches that are read ahead: with two, the disk stays busy while the next one is verified.
+    static let fetchesReadAhead = 2
+
+    /// The most that is read ahead for one partition, because starting the reads delays the response.
+    static let readAheadBytesMax = 4 << 20
 
     /// The failed reads after which a block counts as unreadable.
     static let salvageReadAttempts = 3

@@ -1,5 +1,6 @@
 public import MartletBytes
 public import MartletEnvironment
+internal import MartletJournal
 public import MartletModel
 public import MartletStreams
 
@@ -12,6 +13,8 @@ public struct SegmentRange: Sendable, Equatable {
 
     /// The record offsets covered, starting at the base offset of the first batch.
     public let offsets: Range<Offset>
+
+    var end: Int { position + byteCount }
 }
 
 /// A batch boundary: its byte position in the file and the next record offset.
@@ -67,27 +70,64 @@ extension SegmentReader {
         return nil
     }
 
-    /// Verifies a range and returns it for zero-copy sending, or nil if it must be copied instead.
+    /// Reads and verifies the stamped batches in `range`, without joining the files that hold them.
     ///
-    /// Verification reads pieces small enough to stay in the CPU cache.
-    public func left(_ range: SegmentRange) throws(StorageError) -> FileBytes? {
-        guard (Limits.bytesLeftMin...FileBytes.leftMax).contains(range.byteCount) else {
-            return nil
-        }
+    /// With `mayLeave`, large parts are only verified, and stay in their files for sendfile(2).
+    public func parts(of range: SegmentRange, mayLeave: Bool) throws(StorageError) -> [FileBytes] {
         let file = try open(range.path)
         defer { disk.close(file) }
-        guard let shared = disk.share(file) else { return nil }
+        let sizes = mayLeave ? Limits.bytesLeftMin...FileBytes.leftMax : nil
+        if let parts = try splicedParts(of: range, in: file, leaving: sizes) {
+            let count = min(Limits.fetchesReadAhead * range.byteCount, Limits.readAheadBytesMax)
+            disk.prefetch(file, in: range.end..<range.end + count)
+            return parts
+        }
+        guard sizes?.contains(range.byteCount) == true, let shared = disk.share(file) else {
+            return [FileBytes(try bytes(in: range, of: file))]
+        }
         for block in try blocks(overlapping: range) { try check(block, in: file, at: range.path) }
-        return FileBytes(leaving: range.byteCount, at: range.position, of: shared)
+        return [FileBytes(leaving: range.byteCount, at: range.position, of: shared)]
+    }
+
+    /// Nil unless the range refers to the journal.
+    private func splicedParts(
+        of range: SegmentRange,
+        in file: FileID,
+        leaving sizes: ClosedRange<Int>?
+    ) throws(StorageError) -> [FileBytes]? {
+        guard let splicer = disk as? any SplicingDisk else { return nil }
+        let blocks = try blocks(overlapping: range)
+        guard let start = blocks.first?.position, let end = blocks.last?.end else { return nil }
+        var verifier = BlockVerifier(blocks)
+        let parts: [FilePart]?
+        do throws(DiskError) {
+            parts = try splicer.parts(of: file, in: range.position..<range.end, leaving: sizes)
+        } catch {
+            throw .failed(error)
+        }
+        guard let parts else { return nil }
+        if start < range.position {
+            verifier.add(.read(try read(file, at: start, count: range.position - start)))
+        }
+        for part in parts { verifier.add(part) }
+        if range.end < end {
+            verifier.add(.read(try read(file, at: range.end, count: end - range.end)))
+        }
+        if let block = verifier.unverified.first { throw block.damage(in: range.path) }
+        return parts.map { part in
+            switch part {
+            case .read(let bytes): FileBytes(bytes)
+            case .left(let region, _): region
+            }
+        }
     }
 
     private func blocks(
         overlapping range: SegmentRange
     ) throws(StorageError) -> ArraySlice<SegmentIndex.Block> {
         guard let (_, index) = try segment(holding: range.offsets.lowerBound) else { return [] }
-        let end = range.position + range.byteCount
-        let first = index.block(of: range.offsets.lowerBound)
-        return index.blocks[first...].drop { $0.end <= range.position }.prefix { $0.position < end }
+        let later = index.blocks[index.block(of: range.offsets.lowerBound)...]
+        return later.drop { $0.end <= range.position }.prefix { $0.position < range.end }
     }
 
     private func check(
@@ -95,14 +135,13 @@ extension SegmentReader {
         in file: FileID,
         at path: String
     ) throws(StorageError) {
-        var checksum = CRC32C()
-        var position = block.position
-        while position < block.end {
-            let count = min(Limits.bytesCheckedAtOnce, block.end - position)
-            checksum.add(try read(file, at: position, count: count))
-            position += count
+        let checksum: UInt32?
+        do throws(DiskError) {
+            checksum = try disk.checksum(of: block.position..<block.end, in: file)
+        } catch {
+            throw .failed(error)
         }
-        guard checksum == block.checksum else { throw block.damage(in: path) }
+        guard checksum == block.checksum.value else { throw block.damage(in: path) }
     }
 
     /// Reads and verifies the stamped batches in `range`.
@@ -111,6 +150,10 @@ extension SegmentReader {
     public func bytes(in range: SegmentRange) throws(StorageError) -> ByteSlice {
         let file = try open(range.path)
         defer { disk.close(file) }
+        return try bytes(in: range, of: file)
+    }
+
+    private func bytes(in range: SegmentRange, of file: FileID) throws(StorageError) -> ByteSlice {
         let bytes = try read(file, at: range.position, count: range.byteCount)
         var position = range.position
         for batch in StoredBatch.all(in: bytes) {
@@ -123,7 +166,7 @@ extension SegmentReader {
             }
             position += batch.byteCount
         }
-        guard position == range.position + range.byteCount else {
+        guard position == range.end else {
             throw .damaged(
                 path: range.path,
                 offset: position,

@@ -2,15 +2,17 @@
 
 import contextlib
 import os
+import select
 import shutil
 import tarfile
 
 import pytest
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
+from kafka.protocol.consumer import FetchRequest
 
 from fixtures import references
-from harness import consume, create_topic, find_paths, produce, wait_until
+from harness import RawKafka, consume, create_topic, find_paths, produce, run, wait_until
 from harness.kafka import wait_for_leaders
 from released import unpack
 
@@ -44,10 +46,8 @@ def make_node(make_cluster, kind):
     return cluster, node
 
 
-@pytest.mark.parametrize("kind", ["plain", pytest.param("encrypted", marks=pytest.mark.long)])
-def test_batches_are_written_once_and_freed_by_topic(make_cluster, kind):
-    cluster, node = make_node(make_cluster, kind)
-    cluster.start()
+def fill_shared_files(cluster, node):
+    """Interleaves the topics "kept" and "deleted" in released journal files."""
     topics = ["kept", "deleted"]
     for topic in topics:
         create_topic(cluster, topic)
@@ -57,6 +57,13 @@ def test_batches_are_written_once_and_freed_by_topic(make_cluster, kind):
             producer.produce(topic, record)
         assert producer.flush(120) == 0
     wait_until(lambda: allocated(node, "records-*") > TOPIC_BYTES / 2, "released files to be kept")
+
+
+@pytest.mark.parametrize("kind", ["plain", pytest.param("encrypted", marks=pytest.mark.long)])
+def test_batches_are_written_once_and_freed_by_topic(make_cluster, kind):
+    cluster, node = make_node(make_cluster, kind)
+    cluster.start()
+    fill_shared_files(cluster, node)
     assert allocated(node, "segments/*") < TOPIC_BYTES / 10
 
     node.kill()
@@ -69,6 +76,32 @@ def test_batches_are_written_once_and_freed_by_topic(make_cluster, kind):
     cluster.cli("topic", "delete", "kept", "--yes")
     wait_until(lambda: not find_paths(node.data, "records-*"), "the files to be deleted")
     assert "corrupt" not in node.log
+
+
+def test_holes_wait_for_the_batches_that_a_socket_holds(make_cluster):
+    cluster, node = make_node(make_cluster, "plain")
+    cluster.start()
+    fill_shared_files(cluster, node)
+    before = {path.name: allocated(node, path.name) for path in find_paths(node.data, "records-*")}
+
+    def count_without_holes():
+        return sum(allocated(node, name) > size * 0.9 for name, size in before.items())
+
+    topic = FetchRequest.FetchTopic
+    wanted = topic(
+        topic="deleted", partitions=[topic.FetchPartition(partition=0, fetch_offset=7, partition_max_bytes=1)]
+    )
+    with RawKafka("127.0.0.1", node.ports["kafka"]) as connection:
+        connection.send(FetchRequest(version=11, replica_id=-1, topics=[wanted]))
+        assert select.select([connection.socket], [], [], 60)[0]
+        cluster.cli("topic", "delete", "deleted", "--yes")
+        newest = max(before)
+        wait_until(lambda: allocated(node, newest) < before[newest] * 0.7, "holes in the later files")
+        # Elsewhere the batch is copied to the socket.
+        if run("stat", "--file-system", "--format=%t", node.data).stdout.strip() in ("ef53", "58465342"):
+            assert count_without_holes() == 1
+        assert RECORDS[7] in connection.read_frame()
+    wait_until(lambda: count_without_holes() == 0, "the remaining holes")
 
 
 @pytest.mark.long

@@ -196,7 +196,7 @@ import Testing
                 continue
             }
             #expect(offsets == .zero..<Offset(Int64(number) + 1))
-            #expect(read.bytes.text.contains("\(number)---"))
+            #expect(read.text.contains("\(number)---"))
             #expect(try store("groups").latest(of: group)?.index == LogIndex(UInt64(number) + 1))
         }
         let drops = (0..<20 as Range<UInt64>).map { SnapshotJob.drop(GroupID(100 + $0)) }

@@ -111,6 +111,29 @@ import Testing
         #expect(client.channel.fileByteCount == plain.records?.count)
     }
 
+    /// The last consumer cannot use the others' file regions.
+    @Test(arguments: [false, true])
+    func consumersAtTheSameOffsetShareARead(isDamaged: Bool) throws {
+        let expected = try fetched(from: 0, bytesMax: 20_000)
+        if isDamaged { try disk.damageSegments { $0[200] ^= 1 } }
+        let consumers = (0..<5).map { Client(broker, isEncrypted: $0 == 4) }
+        let before = disk.readCount
+        broker.node.storage[0].holdsReads = true
+        for consumer in consumers {
+            try consumer.send(fetch(from: 0, bytesMax: 20_000), version: 11)
+            broker.turn()
+        }
+        broker.node.storage[0].holdsReads = false
+        broker.turn()
+        #expect(disk.readCount == before + 2)
+        for consumer in consumers {
+            let response: FetchResponse = try #require(try consumer.answer(version: 11))
+            let partition = try #require(response.topics.first?.partitions.first)
+            #expect(partition.errorCode == (isDamaged ? .kafkaStorageError : KafkaErrorCode.none))
+            #expect(isDamaged || partition.records == expected.records)
+        }
+    }
+
     @Test func answersKeepTheirOrderAroundFiles() throws {
         for offset in [0, 399, 20] as [Int64] {
             try client.send(fetch(from: offset, bytesMax: 20_000), version: 11)

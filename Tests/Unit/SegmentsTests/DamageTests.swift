@@ -120,7 +120,7 @@ struct DamageTests {
         func left() throws -> FileBytes? {
             let reader = segments.reader
             return try reader.range(from: offset, bytesMax: 1 << 20, before: state.endOffset)
-                .flatMap(reader.left)
+                .flatMap { try reader.parts(of: $0, mayLeave: true).first { $0.file != nil } }
         }
         let sizes = source.batches.map(\.byteCount)
         #expect(try left()?.bytes.count == sizes[first...].reduce(0, +))

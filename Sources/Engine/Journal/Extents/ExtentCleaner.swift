@@ -18,33 +18,51 @@ struct ExtentCleaner<Storage: Disk> {
     private static var magic: ByteSlice { "MRTLRECS" }
     private static var headerBytes: Int { 16 }
 
-    /// Returns false if a failed read or a lack of space has left some of the garbage.
-    ///
+    enum Outcome {
+        case complete
+
+        /// A failed read or a lack of space has left some of the garbage.
+        case incomplete
+
+        /// Nothing was changed, because consumers are being sent bytes of the file.
+        case inUse
+
+        fileprivate init(isComplete: Bool) { self = isComplete ? .complete : .incomplete }
+    }
+
     /// Neither holes nor the rename are synced, because the next start finds the same garbage again.
-    func clean(_ garbage: ExtentLedger.Garbage) throws(DiskError) -> Bool {
+    func clean(_ garbage: ExtentLedger.Garbage) throws(DiskError) -> Outcome {
         let file = try disk.open(path, .reopen)
         defer { disk.close(file) }
         let size = try disk.size(of: file)
         let copiedBytes = policy.holesFreeSpace ? nil : copiedBytes(in: file)
-        guard copiedBytes != garbage.liveBytes else { return true }
+        guard copiedBytes != garbage.liveBytes else { return .complete }
         let needsRewrite =
             !policy.holesFreeSpace
             && CleaningPolicy.isWorthRewriting(
                 liveBytes: garbage.liveBytes,
                 of: copiedBytes ?? size
             )
-        if needsRewrite, try rewrite(file, of: size, keeping: garbage) { return true }
+        if needsRewrite, try rewrite(file, of: size, keeping: garbage) { return .complete }
         let body = (copiedBytes == nil ? 0 : Self.headerBytes)..<size
+        let gaps = garbage.gaps.filter { $0.overlaps(body) }.map { $0.clamped(to: body) }
+        let sent = garbage.mayBeInUse ? gaps.filter { $0.count > Limits.framingBytesMax } : []
+        guard sent.isEmpty || disk.recall(file, ranges: sent) else {
+            // A stalled consumer must not delay an erasure.
+            guard garbage.isUrgent else { return .inUse }
+            return Outcome(isComplete: try rewrite(file, of: size, keeping: garbage))
+        }
         var isComplete = !needsRewrite
-        for gap in garbage.gaps where gap.overlaps(body) {
-            switch try punch(gap.clamped(to: body), in: file, isExact: garbage.isExact) {
+        for gap in gaps {
+            switch try punch(gap, in: file, isExact: garbage.isExact) {
             case .punched: break
             case .incomplete: isComplete = false
             case .unsupported:
-                return garbage.isExact ? try rewrite(file, of: size, keeping: garbage) : false
+                guard garbage.isExact else { return .incomplete }
+                return Outcome(isComplete: try rewrite(file, of: size, keeping: garbage))
             }
         }
-        return isComplete
+        return Outcome(isComplete: isComplete)
     }
 
     private enum Hole { case punched, incomplete, unsupported }

@@ -1,6 +1,14 @@
 public import MartletBytes
 public import MartletEnvironment
 
+/// Consecutive bytes of a file, which the caller has yet to verify.
+public enum FilePart: Sendable {
+    case read(ByteSlice)
+
+    /// The bytes stay in the file for sendfile(2); the checksum is the CRC-32C of what was there.
+    case left(FileBytes, checksum: UInt32)
+}
+
 /// Reads and frees referenced ranges of journal files, on any one thread beside the journal's.
 public final class ExtentFiles<Storage: Disk> {
     public let cipher: (any BatchCipher)?
@@ -30,21 +38,53 @@ public final class ExtentFiles<Storage: Disk> {
     ///
     /// The caller must verify their checksums.
     public func read(_ extents: [JournalExtent]) throws(DiskError) -> [ByteSlice] {
-        var contents: [ByteSlice] = []
+        try collect(extents) { (run, file) throws(DiskError) in try read(run, from: file) }
+    }
+
+    /// As `read`, but leaves extents of the given `sizes` in their files where the disk can send them.
+    public func parts(
+        of extents: [JournalExtent],
+        leaving sizes: ClosedRange<Int>?
+    ) throws(DiskError) -> [FilePart] {
+        try collect(extents) { (run, file) throws(DiskError) -> [FilePart] in
+            guard cipher == nil, let sizes, run.allSatisfy({ sizes.contains($0.byteCount) }),
+                let lent = disk.lend(file)
+            else {
+                // A decrypted slice would keep other entries in memory, which no budget counts.
+                return try read(run, from: file).map { .read($0.compacted) }
+            }
+            var parts: [FilePart] = []
+            for extent in run {
+                let range = extent.storedRange(under: nil)
+                guard let checksum = try disk.checksum(of: range, in: file) else { break }
+                let bytes = FileBytes(leaving: range.count, at: range.lowerBound, of: lent)
+                parts.append(.left(bytes, checksum: checksum))
+            }
+            return parts
+        }
+    }
+
+    /// Starts loading the extents into the page cache, without waiting for them.
+    public func prefetch(_ extents: [JournalExtent]) throws(DiskError) {
+        _ = try collect(extents) { (run, _) throws(DiskError) in Array(run) }
+    }
+
+    /// Prefetches each run of extents in one file, and passes it to `load`, until a result falls short.
+    private func collect<Content>(
+        _ extents: [JournalExtent],
+        _ load: (ArraySlice<JournalExtent>, FileID) throws(DiskError) -> [Content]
+    ) throws(DiskError) -> [Content] {
+        var contents: [Content] = []
         var rest = extents[...]
         while let number = rest.first?.file, let file = try open(number) {
             defer { disk.close(file) }
-            var run = rest.prefix { $0.file == number }
+            let run = rest.prefix { $0.file == number }
             rest = rest.dropFirst(run.count)
             // Other groups' entries lie in between, which defeats the kernel's readahead.
             for extent in run { disk.prefetch(file, in: extent.storedRange(under: cipher)) }
-            while !run.isEmpty {
-                let (span, count) = JournalExtent.span(startOf: run, under: cipher)
-                let parts = try read(run.prefix(count), within: span, from: file)
-                contents += parts
-                guard parts.count == count else { return contents }
-                run = run.dropFirst(count)
-            }
+            let loaded = try load(run, file)
+            contents += loaded
+            guard loaded.count == run.count else { break }
         }
         return contents
     }
@@ -71,7 +111,11 @@ public final class ExtentFiles<Storage: Disk> {
         for _ in 0..<Limits.filesReclaimedAtOnce {
             guard let ledger, let garbage = ledger.takeGarbage() else { return false }
             do throws(DiskError) {
-                ledger.didClean(garbage, isComplete: try free(garbage, by: ledger.policy))
+                switch try free(garbage, by: ledger.policy) {
+                case .complete: ledger.didClean(garbage, isComplete: true)
+                case .incomplete: ledger.didClean(garbage, isComplete: false)
+                case .inUse: ledger.postpone(garbage)
+                }
             } catch .full {
                 // Splitting an extent can need a block of metadata.
                 ledger.trim(garbage.file)
@@ -87,14 +131,13 @@ public final class ExtentFiles<Storage: Disk> {
         return true
     }
 
-    /// Returns false if some of the garbage is left.
     private func free(
         _ garbage: ExtentLedger.Garbage,
         by policy: ExtentPolicy
-    ) throws(DiskError) -> Bool {
+    ) throws(DiskError) -> ExtentCleaner<Storage>.Outcome {
         guard !garbage.referenced.isEmpty else {
             try disk.delete(path(garbage.file))
-            return true
+            return .complete
         }
         let cleaner = ExtentCleaner(
             disk: disk,
@@ -103,6 +146,22 @@ public final class ExtentFiles<Storage: Disk> {
             temporaryPath: "\(directory)/\(Journal<Storage>.unfinishedPrefix)records"
         )
         return try cleaner.clean(garbage)
+    }
+
+    /// Reads extents of one file, up to the first that is damaged.
+    private func read(
+        _ extents: ArraySlice<JournalExtent>,
+        from file: FileID
+    ) throws(DiskError) -> [ByteSlice] {
+        var (contents, rest) = ([ByteSlice](), extents)
+        while !rest.isEmpty {
+            let (span, count) = JournalExtent.span(startOf: rest, under: cipher)
+            let parts = try read(rest.prefix(count), within: span, from: file)
+            contents += parts
+            guard parts.count == count else { break }
+            rest = rest.dropFirst(count)
+        }
+        return contents
     }
 
     /// Reads extents together, or if their span is damaged, those before the damage.

@@ -44,6 +44,15 @@ public final class ExtentLedger: Sendable {
         /// Whether even the gaps that are too short for more than framing must be zeroed.
         let isExact: Bool
 
+        /// Whether an erasure pass is waiting for the file.
+        let isUrgent: Bool
+
+        /// Whether a gap may hold bytes that were referenced, and may still be on their way to a consumer.
+        var mayBeInUse = false
+
+        /// The removed owners whose claims the gaps include.
+        fileprivate var deadOwners: Set<UInt32> = []
+
         var liveBytes: Int { referenced.reduce(0) { $0 + $1.count } }
     }
 
@@ -97,6 +106,9 @@ public final class ExtentLedger: Sendable {
 
         /// The released files that may have garbage.
         var changed: Set<UInt64> = []
+
+        /// The files whose garbage is in use, until the current round of `takeGarbage` ends.
+        var postponed: Set<UInt64> = []
 
         /// The corrupt files whose owners have not been reported yet.
         var suspects: Set<UInt64> = []
@@ -157,13 +169,13 @@ extension ExtentLedger {
     }
 
     /// Withdraws a file's offers, and returns whether it must be kept.
+    ///
+    /// Even dead claims prevent its reuse, which would overwrite bytes that are being sent.
     func release(_ number: UInt64) -> Bool {
         state.withLock { state in
             guard let file = state.tracked[number] else { return false }
             state.offers = state.offers.filter { $0.value.file != number }
-            let live = state.liveOwners
-            if !state.knowsClaims(on: number) { return true }
-            if file.claims.contains(where: { live.contains($0.owner) }) { return true }
+            if !state.knowsClaims(on: number) || !file.claims.isEmpty { return true }
             state.tracked[number] = nil
             return false
         }
@@ -246,21 +258,24 @@ extension ExtentLedger {
         }
     }
 
-    /// Returns the garbage of one file; the caller then calls `didDelete`, `didClean`, or `trim` to retry.
+    /// Returns the garbage of one file, or nil at the end of a round.
+    ///
+    /// The caller then calls `didDelete`, `didClean`, `postpone`, or `trim` to retry.
     func takeGarbage() -> Garbage? {
         state.withLock { state in
-            guard let number = state.oldestChanged, var file = state.tracked[number] else {
+            guard let number = state.oldestChanged, let file = state.tracked[number] else {
+                state.changed.formUnion(exchange(&state.postponed, with: []))
                 return nil
             }
             precondition(file.isReleased, "the journal still needs the file")
-            let live = state.liveOwners
-            let garbage = Self.garbage(in: file, number, between: live)
-            file.claims = file.claims.filter { live.contains($0.owner) }
-            state.tracked[number] = file
             state.changed.remove(number)
-            return garbage
+            state.postponed.remove(number)
+            return Self.garbage(in: file, number, between: state.liveOwners)
         }
     }
+
+    /// Leaves a file's garbage for the next round, so that it does not hold up the other files.
+    func postpone(_ garbage: Garbage) { state.withLock { _ = $0.postponed.insert(garbage.file) } }
 
     func didDelete(_ number: UInt64) { state.withLock { $0.tracked[number] = nil } }
 
@@ -268,6 +283,10 @@ extension ExtentLedger {
     func didClean(_ garbage: Garbage, isComplete: Bool) {
         state.withLock { state in
             state.tracked[garbage.file]?.isTrimmed = isComplete
+            if isComplete, let claims = state.tracked[garbage.file]?.claims {
+                let kept = claims.filter { !garbage.deadOwners.contains($0.owner) }
+                state.tracked[garbage.file]?.claims = kept
+            }
             guard garbage.isExact else { return }
             state.tracked[garbage.file]?.erasure = isComplete ? .done : .requested
         }
@@ -276,6 +295,7 @@ extension ExtentLedger {
     /// Has every unreferenced byte of the files that are released by now zeroed or freed.
     public func beginErasure() {
         state.withLock { state in
+            state.changed.formUnion(exchange(&state.postponed, with: []))
             for number in state.tracked.keys.sorted() {
                 guard var file = state.tracked[number], file.isReleased,
                     file.erasure != .done || state.changed.contains(number)
@@ -299,12 +319,17 @@ extension ExtentLedger {
         _ number: UInt64,
         between live: Set<UInt32>
     ) -> Garbage {
-        var garbage = Garbage(file: number, isExact: file.erasure != .none)
+        var garbage = Garbage(
+            file: number,
+            isExact: file.erasure != .none,
+            isUrgent: file.erasure == .requested
+        )
         var (liveEnd, deadEnd) = (0, file.isTrimmed ? 0 : Int.max)
         for claim in file.claims.sorted(by: { $0.range.lowerBound < $1.range.lowerBound }) {
             let (start, end) = (Int(claim.range.lowerBound), Int(claim.range.upperBound))
             guard live.contains(claim.owner) else {
                 deadEnd = max(deadEnd, end)
+                garbage.deadOwners.insert(claim.owner)
                 continue
             }
             if deadEnd > liveEnd, start > liveEnd { garbage.gaps.append(liveEnd..<start) }
@@ -312,6 +337,8 @@ extension ExtentLedger {
             liveEnd = max(liveEnd, end)
         }
         if deadEnd > liveEnd { garbage.gaps.append(liveEnd..<Int.max) }
+        // The sockets of an earlier process can outlive it.
+        garbage.mayBeInUse = !garbage.deadOwners.isEmpty || file.isRecovered && !file.isTrimmed
         return garbage
     }
 }

@@ -101,6 +101,11 @@ struct ReferenceTable: RandomAccessCollection {
     enum Piece {
         case stored(Range<Int>)
         case referenced(JournalExtent)
+
+        var storedRange: Range<Int>? { if case .stored(let range) = self { range } else { nil } }
+        var extent: JournalExtent? {
+            if case .referenced(let extent) = self { extent } else { nil }
+        }
     }
 
     var startIndex: Int { 0 }

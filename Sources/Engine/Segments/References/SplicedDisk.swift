@@ -23,6 +23,15 @@ public protocol SplicingDisk: Disk {
     /// or if one of their references had to be corrected.
     func check(_ file: FileID, upTo byteCount: Int) throws(DiskError) -> StorageError?
 
+    /// Reads a range of a segment without joining it; the parts end early where bytes are missing.
+    ///
+    /// Referenced parts of the given `sizes` may stay in their files. Nil if the range has no references.
+    func parts(
+        of file: FileID,
+        in range: Range<Int>,
+        leaving sizes: ClosedRange<Int>?
+    ) throws(DiskError) -> [FilePart]?
+
     /// Reads the references of all stored `groups`, after the journal's recovery and before any flush.
     func loadReferences(
         of groups: [GroupID],
@@ -95,6 +104,14 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
         try segments[file]?.check(upTo: byteCount)
     }
 
+    public func parts(
+        of file: FileID,
+        in range: Range<Int>,
+        leaving sizes: ClosedRange<Int>?
+    ) throws(DiskError) -> [FilePart]? {
+        try segments[file]?.parts(in: range, leaving: sizes)
+    }
+
     public func loadReferences(
         of groups: [GroupID],
         in directory: String,
@@ -159,7 +176,12 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
         return try segment.read(at: offset, count: count)
     }
 
-    /// Referenced bytes are not shared, because an open descriptor does not protect them from holes.
+    /// Only referenced bytes need this. A failure is left for the read to report.
+    public func prefetch(_ file: FileID, in range: Range<Int>) {
+        try? segments[file]?.prefetch(range)
+    }
+
+    /// A segment with references is not one file, and is sent by its `parts`.
     public func share(_ file: FileID) -> SharedFile? {
         (try? segments[file]?.table().isEmpty) == true ? base.share(file) : nil
     }

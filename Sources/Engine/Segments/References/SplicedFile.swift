@@ -100,10 +100,7 @@ final class SplicedFile<Base: Disk> {
         let table = try table()
         guard !table.isEmpty else { return try disk.read(log, at: offset, count: count) }
         let pieces = table.pieces(of: offset..<offset + count)
-        let wanted = pieces.compactMap {
-            if case .referenced(let extent) = $0 { extent } else { nil }
-        }
-        var referenced = try extents.read(wanted)[...]
+        var referenced = try extents.read(pieces.compactMap(\.extent))[...]
         var result = ByteWriter(capacity: count)
         for piece in pieces {
             switch piece {
@@ -117,6 +114,38 @@ final class SplicedFile<Base: Disk> {
             }
         }
         return result.bytes
+    }
+
+    /// See `SplicingDisk.parts`.
+    func parts(
+        in range: Range<Int>,
+        leaving sizes: ClosedRange<Int>?
+    ) throws(DiskError) -> [FilePart]? {
+        let pieces = try table().pieces(of: range)
+        let wanted = pieces.compactMap(\.extent)
+        guard !wanted.isEmpty else { return nil }
+        var referenced = try extents.parts(of: wanted, leaving: sizes)[...]
+        // The stored pieces are adjacent in the `.log` file, unless a reference is lost.
+        let ranges = pieces.compactMap(\.storedRange)
+        let (start, count) = (ranges.first?.lowerBound ?? 0, ranges.reduce(0) { $0 + $1.count })
+        let stored = ByteSlice(try disk.read(log, at: start, count: count))
+        var (parts, position) = ([FilePart](), 0)
+        for piece in pieces {
+            switch piece {
+            case .stored(let range):
+                guard position + range.count <= stored.count else { return parts }
+                parts.append(.read(stored[position..<position + range.count]))
+                position += range.count
+            case .referenced:
+                guard let part = referenced.popFirst() else { return parts }
+                parts.append(part)
+            }
+        }
+        return parts
+    }
+
+    func prefetch(_ range: Range<Int>) throws(DiskError) {
+        try extents.prefetch(try table().pieces(of: range).compactMap(\.extent))
     }
 
     /// See `SplicingDisk.write`.

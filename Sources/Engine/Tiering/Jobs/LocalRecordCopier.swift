@@ -43,10 +43,9 @@ struct LocalRecordCopier {
             // Otherwise retention has overtaken the copy.
             guard case .notInMemory = error else { return then(.failure(.superseded)) }
             let waiter = scope.context.host.waiter { result in
-                guard case .streams(.records(.batches(let found, let offsets))) = result else {
+                guard case .streams(.records(.batches(let bytes, let offsets))) = result else {
                     return then(.failure(.superseded))
                 }
-                let bytes = found.bytes
                 write(upTo: offsets.upperBound) {
                     (try? RemoteBlock(bytes)).map { .success($0.batches) } ?? .failure(.superseded)
                 }

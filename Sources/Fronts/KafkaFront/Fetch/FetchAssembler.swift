@@ -70,20 +70,20 @@ struct FetchAssembler {
                 from: Offset(fetch.wanted.fetchOffset),
                 bytesMax: max(0, room),
                 before: end,
-                mayBeLeft: !options.call.client.listener.isEncrypted && !options.call.isTyped
+                form: options.recordForm
             )
             diskReads.append((group, query))
             segmentVersions[group] = version
             diskReadBytes += max(0, room)
             byteCount += max(1, room)
-        case .loaded(let read):
-            guard fits(read.bytes.count, in: options.bytesMax - byteCount) else {
+        case .loaded(let parts):
+            guard fits(parts.byteCount, in: options.bytesMax - byteCount) else {
                 partition.abortedTransactions?.removeAll()
                 break
             }
-            partition.records = RecordsPayload(read.bytes)
-            byteCount += read.bytes.count
-            if read.file != nil { files.append(read) }
+            partition.records = RecordsPayload(parts.map(\.bytes))
+            byteCount += parts.byteCount
+            files += parts.lazy.filter { $0.file != nil }
         }
         if result.isTruncated { truncatedBytes += max(0, room - (partition.records?.count ?? 0)) }
         return partition

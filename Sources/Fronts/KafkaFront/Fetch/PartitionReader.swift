@@ -49,6 +49,11 @@ struct FetchOptions: Sendable {
 
     /// The versions at which `diskReads` were requested.
     var segmentVersions: [GroupID: SegmentVersion] = [:]
+
+    var recordForm: RecordForm {
+        if call.isTyped { return .joined }
+        return call.client.listener.isEncrypted ? .slices : .fileRegions
+    }
 }
 
 /// What the owning shard found in one partition.
@@ -67,7 +72,7 @@ struct PartitionFetchResult: Sendable {
 
         /// The records are only on disk; the consumer may read up to `end`.
         case onDisk(end: Offset, SegmentVersion)
-        case loaded(FileBytes)
+        case loaded([FileBytes])
     }
 
     /// The partition's response without its records.
@@ -206,7 +211,7 @@ final class PartitionReader: RequestHandler {
                 return usedBytes += max(1, room)
             }
             guard let found = try diskReads[group]?.get(),
-                let (bytes, offsets, remote) = found.fetched,
+                let (parts, offsets, remote) = found.fetched,
                 offsets.contains(offset), offsets.upperBound <= end,
                 version.admits(
                     found,
@@ -215,8 +220,8 @@ final class PartitionReader: RequestHandler {
                     begunAt: options.segmentVersions[group]
                 )
             else { return }
-            result.content = .loaded(bytes)
-            usedBytes += bytes.bytes.count
+            result.content = .loaded(parts)
+            usedBytes += parts.byteCount
             guard options.isolation == .readCommitted else { return }
             let aborted = remote ?? partition.abortedTransactions(in: offset..<offsets.upperBound)
             return result.response.abortedTransactions = aborted.map { .init($0) }
@@ -269,11 +274,12 @@ extension FetchResponse.AbortedTransaction {
 
 extension RecordsFound {
     /// The batches for a fetch, with their aborted transactions if they come from the object store.
-    var fetched: (FileBytes, Range<Offset>, [AbortedTransaction]?)? {
+    var fetched: ([FileBytes], Range<Offset>, [AbortedTransaction]?)? {
         switch self {
-        case .batches(let bytes, let offsets): (bytes, offsets, nil)
+        case .batches(let bytes, let offsets): ([FileBytes(bytes)], offsets, nil)
+        case .parts(let parts, let offsets): (parts, offsets, nil)
         case .remoteBatches(let bytes, let offsets, let aborted):
-            (FileBytes(bytes), offsets, aborted)
+            ([FileBytes(bytes)], offsets, aborted)
         case .batch, .extents, .none: nil
         }
     }

@@ -49,12 +49,12 @@ struct StoredRecords {
         of partition: Partition,
         _ isolation: Isolation
     ) {
-        guard let (read, covered, remoteAborted) = found.fetched, covered.contains(offset),
-            let batches = Self.split(read.bytes)
+        guard let (parts, covered, remoteAborted) = found.fetched, covered.contains(offset),
+            let batches = Self.split(ByteSlices(parts.map(\.bytes)).joined)
         else { return nil }
         offsets = offset..<covered.upperBound
         self.batches = batches
-        byteCount = read.bytes.count
+        byteCount = parts.byteCount
         aborted = remoteAborted ?? partition.abortedTransactions(in: offsets)
         self.isolation = isolation
         guard batch(from: offset) != nil else { return nil }

@@ -60,7 +60,7 @@ final class LogAppender {
         state = .idle
         switch (finished, result) {
         case (.reading(let end), .streams(.records(.batches(let batch, _)))):
-            proceed(from: (LogTail(after: batch.bytes), end))
+            proceed(from: (LogTail(after: batch), end))
         case (.reading(let end), .streams(.records)): proceed(from: (LogTail(), end))
         // A success may be another leader's batch with the same sequence numbers; only the tail tells.
         case (.proposing, .streams(.partition(.success))): proceed()
