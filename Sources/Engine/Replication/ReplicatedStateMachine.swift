@@ -31,7 +31,7 @@ public protocol ReplicatedStateMachine: AnyObject {
     /// Returns the reason to keep a command out of the log, if any. It is also called on followers.
     func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal?
 
-    /// Whether a command may be rejected while the log waits for a snapshot; deletions and remedies may not.
+    /// Whether a command is among the first to be rejected while the log waits for a snapshot, unlike remedies.
     func mayThrottle(_ payload: ByteSlice) -> Bool
 
     /// Returns false to drop the leader's append for lack of resources; Raft sends it again.

@@ -127,6 +127,22 @@ struct LogThrottleTests {
         #expect(cluster.value(of: "k", at: 1) == "later")
     }
 
+    @Test(arguments: Fault.allCases) func deletionsWaitAtTwiceTheSize(fault: Fault) {
+        let cluster = makeCluster()
+        let body = DeleteRangeRequest(key: ByteSlice(Self.text)).encoded
+        func delete() {
+            cluster[1].shard.propose(.deleteRange, body: body, to: .defaultKeyspace, for: .none)
+        }
+        let bytes = run(cluster, with: fault) { _ in delete() }
+        #expect((Self.heldBytesMax * 3 / 2..<Self.heldBytesMax * 2 + 10_000).contains(bytes))
+        for _ in 0..<25 {
+            delete()
+            cluster.tick()
+            cluster.finishSaves(at: 1)
+        }
+        #expect(isAdmitted(cluster, to: .defaultKeyspace, delete))
+    }
+
     @Test(arguments: Fault.allCases) func aStalledLogLeavesRoomForOthers(fault: Fault) {
         let (cluster, ids) = (makeCluster(), Self.coordinators)
         let bytes = run(cluster, with: fault) { _ in commit(to: ids[0], cluster) }

@@ -19,7 +19,8 @@ public final class HeldLogs: Sendable {
 ///
 /// A log may hold as much as all logs leave free of twice `heldLogBytesMax`, so that one stalled group leaves
 /// room for the others. Beyond that, writes stay out of it. A follower has no say in what its leader admits,
-/// so it drops appends instead, but only at one and a half times as much.
+/// so it drops appends instead, but only at one and a half times as much. Deletions and other exempt
+/// commands stay out at twice as much.
 public final class LogThrottle {
     /// The growth of a log after which it is counted again.
     private static let stepBytes = 4 << 10
@@ -49,9 +50,9 @@ public final class LogThrottle {
 
     /// Returns false for a command that must wait for a snapshot.
     func admits(_ payload: ByteSlice, to replica: Replica) -> Bool {
-        guard exceedsShare(replica, ofLimits: 2), replica.machine.mayThrottle(payload) else {
-            return true
-        }
+        guard exceedsShare(replica, ofLimits: 2),
+            exceedsShare(replica, ofLimits: 4) || replica.machine.mayThrottle(payload)
+        else { return true }
         requestSnapshot(of: replica)
         return false
     }
