@@ -1,4 +1,3 @@
-internal import MartletCompression
 public import MartletEnvironment
 public import MartletModel
 public import MartletStreams

@@ -174,7 +174,7 @@ struct SegmentRewrite {
 
     mutating func learn(_ batches: [StoredBatch], from start: Offset) {
         for batch in batches where batch.lastOffset >= start {
-            guard compactor.learn(batch, payload: try? batch.decompressedPayload()) else {
+            guard batch.withDecompressedPayload({ compactor.learn(batch, payload: $0) }) else {
                 return beginWriting()
             }
         }
@@ -185,14 +185,21 @@ struct SegmentRewrite {
 
     func left(of batch: StoredBatch) -> StoredBatch? {
         guard batch.baseOffset < end else { return batch }
-        switch compactor.left(of: batch, payload: try? batch.decompressedPayload()) {
-        case .whole: return batch
-        case .nothing: return nil
-        case .part(let records):
-            let codec = batch.header?.attributes.codec ?? CompressionCodec.none
+        return batch.withDecompressedPayload { payload in
+            switch compactor.left(of: batch, payload: payload) {
+            case .whole: return batch
+            case .nothing: return nil
             // If recompression fails, keep the whole batch: retaining extra records is safe.
-            return codec.compressed(records.payload)
-                .flatMap { try? batch.keeping(records, payload: $0) } ?? batch
+            case .part(let records): return batch.recompressed(keeping: records) ?? batch
+            }
         }
+    }
+}
+
+extension StoredBatch {
+    /// Rebuilds the batch from some of its records, with the same codec; nil if that fails.
+    public func recompressed(keeping records: KeptRecords) -> StoredBatch? {
+        let codec = header?.attributes.codec ?? CompressionCodec.none
+        return codec.compressed(records.payload).flatMap { try? keeping(records, payload: $0) }
     }
 }

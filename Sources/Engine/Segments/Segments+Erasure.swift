@@ -1,4 +1,3 @@
-internal import MartletCompression
 public import MartletEnvironment
 public import MartletModel
 internal import MartletStreams
@@ -70,9 +69,9 @@ extension Segments {
 extension StoredBatch {
     /// The batch without its records before `start`; nil if it has none or cannot be rebuilt.
     fileprivate func trimmed(to start: Offset) -> StoredBatch? {
-        guard baseOffset < start, let codec = header?.attributes.codec,
-            let kept = Compactor.records(of: self, from: start, payload: try? decompressedPayload())
-        else { return nil }
-        return codec.compressed(kept.payload).flatMap { try? keeping(kept, payload: $0) }
+        guard baseOffset < start, header?.attributes.codec != nil else { return nil }
+        return withDecompressedPayload { payload in
+            Compactor.records(of: self, from: start, payload: payload).flatMap(recompressed)
+        }
     }
 }

@@ -66,8 +66,13 @@ extension RecordBatch {
 
 extension StoredBatch {
     /// The records as bytes, decompressed if they were compressed.
-    public func decompressedPayload() throws(CompressionError) -> ByteSlice {
+    public func decompressedPayload(
+        limit: Int = Limits.payloadBytesMax
+    ) throws(CompressionError) -> ByteSlice {
         let codec = header?.attributes.codec ?? CompressionCodec.none
-        return try codec.decompressed(received[RecordBatchHeader.byteCount..<byteCount])
+        return try codec.decompressed(
+            received[RecordBatchHeader.byteCount..<byteCount],
+            limit: limit
+        )
     }
 }

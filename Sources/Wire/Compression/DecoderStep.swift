@@ -12,48 +12,41 @@ enum DecoderStep {
 }
 
 extension CompressionCodec {
-    /// Decodes a stream that does not say how long it will be; room doubles as it fills.
+    /// Decodes a stream that does not say how long it will be; its room grows as it fills.
     func decoded(
         _ bytes: ByteSlice,
         limit: Int,
         _ step: (UnsafeRawBufferPointer, UnsafeMutableRawBufferPointer) -> DecoderStep
     ) throws(CompressionError) -> ByteSlice {
-        let estimate = max(Limits.payloadBytesFirst, bytes.count * Limits.typicalCompressionRatio)
-        var output = [UInt8](repeating: 0, count: min(limit, estimate) + 1)
-        var read = 0
-        var written = 0
-        while true {
-            let made = bytes.withUnsafeBytes { input in
-                output.withUnsafeMutableBytes { room in
-                    step(
-                        UnsafeRawBufferPointer(rebasing: input[read...]),
-                        UnsafeMutableRawBufferPointer(rebasing: room[written...])
-                    )
+        var capacity = max(Limits.payloadBytesFirst, bytes.count * Limits.typicalCompressionRatio)
+        var (output, read, isEnded) = (ByteSlice.empty, 0, false)
+        while !isEnded {
+            // One more than the limit, so that what is just as long as it is seen to end.
+            let filled = ByteSlice(capacity: min(limit, capacity) + 1) { room in
+                output.withUnsafeBytes { room.copyMemory(from: $0) }
+                var written = output.count
+                while !isEnded, written < room.count {
+                    let made = bytes.withUnsafeBytes { input in
+                        step(.init(rebasing: input[read...]), .init(rebasing: room[written...]))
+                    }
+                    switch made {
+                    // Nothing goes on although there is room: the input has ended too early.
+                    case .failed, .went(0, 0): return nil
+                    case .went(let readMore, let writtenMore):
+                        (read, written) = (read + readMore, written + writtenMore)
+                    case .ended(let readMore, let writtenMore):
+                        (read, written, isEnded) = (read + readMore, written + writtenMore, true)
+                    }
                 }
+                return written
             }
-            switch made {
-            case .failed: throw .malformed(self)
-            case .ended(let readMore, let writtenMore):
-                written += writtenMore
-                guard written <= limit else { throw .tooLarge(limit: limit) }
-                guard read + readMore == bytes.count else { throw .malformed(self) }
-                output.removeLast(output.count - written)
-                return ByteSlice(output)
-            case .went(let readMore, let writtenMore):
-                read += readMore
-                written += writtenMore
-                guard written <= limit else { throw .tooLarge(limit: limit) }
-                // Nothing goes on although there is room: the input has ended too early.
-                guard written == output.count || readMore + writtenMore > 0 else {
-                    throw .malformed(self)
-                }
-                if written == output.count {
-                    // One more than the limit, so that what is just as long as it is seen to end.
-                    let room = min(limit + 1, 2 * output.count) - output.count
-                    output += [UInt8](repeating: 0, count: room)
-                }
-            }
+            guard let filled else { throw .malformed(self) }
+            guard filled.count <= limit else { throw .tooLarge(limit: limit) }
+            output = filled
+            capacity = capacity < Limits.doubledBytesMax ? 2 * capacity : limit
         }
+        guard read == bytes.count else { throw .malformed(self) }
+        return output
     }
 }
 

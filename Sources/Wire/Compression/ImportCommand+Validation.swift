@@ -10,10 +10,11 @@ extension ImportEnvelope {
     /// Validates every record in an envelope, and returns the envelope to propose.
     ///
     /// It is copied only if a batch's `maxTimestamp` is wrong. The uncompressed size is added to
-    /// `decodedBytes`.
+    /// `decodedBytes`. A batch that decompresses to more than `batchLimit` bytes is too large.
     public static func normalized(
         _ envelope: RecordBatch,
-        decodedBytes: inout Int
+        decodedBytes: inout Int,
+        batchLimit: Int = Limits.payloadBytesMax
     ) throws(BatchError) -> RecordBatch {
         guard let opened = try? ImportEnvelope(envelope),
             let command = try? ImportCommand(decoding: opened.command)
@@ -25,7 +26,8 @@ extension ImportEnvelope {
             guard decodedBytes < limit else {
                 throw .recordsTooLarge(limit: Limits.importedBytesDecodedMax)
             }
-            let timestamp = try batch.validateImported(try records(of: batch, &decodedBytes))
+            let records = try records(of: batch, limit: batchLimit, &decodedBytes)
+            let timestamp = try batch.validateImported(records)
             guard batch.header.attributes.timestampType == .createTime, timestamp >= 0,
                 timestamp != batch.header.maxTimestamp
             else { continue }
@@ -40,6 +42,7 @@ extension ImportEnvelope {
 
     private static func records(
         of batch: RecordBatch,
+        limit: Int,
         _ decodedBytes: inout Int
     ) throws(BatchError) -> ByteSlice {
         // The envelope's checksum held, so sending the same bytes again would not help.
@@ -48,7 +51,7 @@ extension ImportEnvelope {
             throw .codecUnsupported(number: batch.header.attributes.codecNumber)
         }
         do throws(CompressionError) {
-            let records = try batch.decompressedPayload()
+            let records = try batch.decompressedPayload(limit: limit)
             decodedBytes += records.count
             return records
         } catch {

@@ -9,6 +9,9 @@ public enum Limits {
     /// Room that records get at first where nothing says how long they are; it doubles.
     static let payloadBytesFirst = 16 << 10
 
+    /// Beyond this size, the room grows to the limit at once; only the part that is written takes memory.
+    static let doubledBytesMax = 4 << 20
+
     /// Sizes the first output buffer of a larger batch, so that it seldom has to grow.
     static let typicalCompressionRatio = 4
 }

@@ -36,15 +36,18 @@ extension RecordBatch {
     }
 
     /// Like `normalized(under:now:decodedBytes:)`, and reports the schema IDs that `rules` require.
+    ///
+    /// Records that decompress to more than `limit` bytes are too large.
     public func normalized(
         under rules: ProduceRules,
         now: Int64,
         decodedBytes: inout Int,
-        schemaIDs: inout SchemaIDUses
+        schemaIDs: inout SchemaIDUses,
+        limit: Int = Limits.payloadBytesMax
     ) throws(BatchError) -> RecordBatch {
         var records: ByteSlice
         do throws(CompressionError) {
-            records = try decompressedPayload()
+            records = try decompressedPayload(limit: limit)
         } catch {
             decodedBytes += Limits.payloadBytesMax
             switch error {
@@ -93,13 +96,5 @@ extension RecordBatch {
             throw .tooLarge(byteCount: byteCount, limit: rules.batchBytesMax)
         }
         return try withPayload(payload, codec: codec)
-    }
-}
-
-extension StoredBatch {
-    /// Returns this batch with the `maxTimestamp` of its records, if its header left that unset.
-    public func resolvingMaxTimestamp() -> StoredBatch {
-        guard hasUnsetMaxTimestamp else { return self }
-        return resolvingMaxTimestamp(from: (try? decompressedPayload()) ?? .empty)
     }
 }

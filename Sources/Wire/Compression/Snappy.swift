@@ -17,18 +17,41 @@ enum Snappy {
         _ bytes: ByteSlice,
         limit: Int
     ) throws(CompressionError) -> ByteSlice {
+        var length = 0
+        try forEachBlock(of: bytes) { (block) throws(CompressionError) in
+            length += try self.length(of: block)
+            guard length <= limit else { throw .tooLarge(limit: limit) }
+        }
+        let output = ByteSlice(capacity: length) { output in
+            var count = 0
+            let isDone: Void? = try? forEachBlock(of: bytes) { (block) throws(CompressionError) in
+                var written = output.count - count
+                let status = block.withUnsafeBytes {
+                    snappy_uncompress(
+                        $0.baseAddress,
+                        $0.count,
+                        output.baseAddress?.advanced(by: count),
+                        &written
+                    )
+                }
+                guard status == SNAPPY_OK else { throw .malformed(.snappy) }
+                count += written
+            }
+            return isDone.map { count }
+        }
+        guard let output else { throw .malformed(.snappy) }
+        return output
+    }
+
+    private static func forEachBlock(
+        of bytes: ByteSlice,
+        _ body: (ByteSlice) throws(CompressionError) -> Void
+    ) throws(CompressionError) {
         guard bytes.count >= headByteCount, bytes[0..<magic.count] == magic else {
-            return try block(bytes, room: limit, limit: limit)
+            return try body(bytes)
         }
         var reader = ByteReader(bytes[headByteCount..<bytes.count])
-        var output = ByteWriter()
-        while !reader.isAtEnd {
-            let block = try self.block(next(&reader), room: limit - output.count, limit: limit)
-            // The usual case is a single block.
-            if reader.isAtEnd, output.count == 0 { return block }
-            output.slice(block)
-        }
-        return output.slice
+        while !reader.isAtEnd { try body(next(&reader)) }
     }
 
     private static func next(_ reader: inout ByteReader) throws(CompressionError) -> ByteSlice {
@@ -39,11 +62,7 @@ enum Snappy {
         }
     }
 
-    private static func block(
-        _ bytes: ByteSlice,
-        room: Int,
-        limit: Int
-    ) throws(CompressionError) -> ByteSlice {
+    private static func length(of bytes: ByteSlice) throws(CompressionError) -> Int {
         var length = 0
         let status = bytes.withUnsafeBytes {
             snappy_uncompressed_length($0.baseAddress, $0.count, &length)
@@ -51,21 +70,7 @@ enum Snappy {
         guard status == SNAPPY_OK, length <= expansionMax * bytes.count else {
             throw .malformed(.snappy)
         }
-        guard length <= room else { throw .tooLarge(limit: limit) }
-        let output = ByteSlice(capacity: length) { output in
-            bytes.withUnsafeBytes { input in
-                var written = output.count
-                let status = snappy_uncompress(
-                    input.baseAddress,
-                    input.count,
-                    output.baseAddress,
-                    &written
-                )
-                return status == SNAPPY_OK ? written : nil
-            }
-        }
-        guard let output else { throw .malformed(.snappy) }
-        return output
+        return length
     }
 
     /// Without frames, which all clients read.

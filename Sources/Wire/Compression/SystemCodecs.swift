@@ -1,10 +1,15 @@
 public import MartletBytes
 public import MartletRecords
 
-/// The system's libraries, with the default limit and levels.
+/// The system's libraries, with the default levels.
 public struct SystemCodecs: BatchCodecs {
+    private let limit: Int
+
+    /// `limit` is the most that one batch may decompress to.
+    public init(limit: Int = Limits.payloadBytesMax) { self.limit = limit }
+
     public func decompressedPayload(of batch: RecordBatch) throws -> ByteSlice {
-        try batch.decompressedPayload()
+        try batch.decompressedPayload(limit: limit)
     }
 
     public func compressed(_ bytes: ByteSlice, with codec: CompressionCodec) -> ByteSlice? {

@@ -21,7 +21,7 @@ private func text(_ count: Int) -> ByteSlice {
 @Suite struct CompressionTests {
     @Test(arguments: codecs)
     func whatWasCompressedComesBack(_ codec: CompressionCodec) throws {
-        for count in [0, 1, 100, 16_384, 16_385, 300_000] {
+        for count in [0, 1, 100, 16_384, 16_385, 300_000, 5 << 20] {
             let bytes = text(count)
             let compressed = try #require(codec.compressed(bytes))
             #expect(try codec.decompressed(compressed) == bytes, "\(count) bytes")

@@ -1,4 +1,5 @@
 import MartletController
+import MartletSessions
 import Testing
 
 @testable import MartletSchemaRegistry

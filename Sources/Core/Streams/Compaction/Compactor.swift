@@ -109,7 +109,7 @@ public struct Compactor: Sendable {
         in payload: ByteSlice
     ) -> KeptRecords? {
         guard let first = kept.first else { return nil }
-        var writer = ByteWriter()
+        var writer = ByteWriter(capacity: kept.reduce(0) { $0 + $1.bytes.count })
         var latest = first.record.timestamp
         for (record, bytes) in kept {
             writer.slice(payload[bytes])

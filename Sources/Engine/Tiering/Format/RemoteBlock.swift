@@ -1,6 +1,6 @@
 internal import MartletBytes
-internal import MartletCompression
 internal import MartletModel
+internal import MartletSegments
 internal import MartletStreams
 
 /// Consecutive batches in the form in which consumers receive them.

@@ -1,6 +1,6 @@
 internal import MartletBytes
-internal import MartletCompression
 internal import MartletModel
+internal import MartletSegments
 internal import MartletStreams
 
 /// Turns batches into the objects of one remote segment, holding at most one part of them.

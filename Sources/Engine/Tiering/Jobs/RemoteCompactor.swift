@@ -1,6 +1,6 @@
 internal import MartletBytes
-internal import MartletCompression
 internal import MartletModel
+internal import MartletSegments
 internal import MartletStreams
 internal import Synchronization
 
@@ -25,7 +25,7 @@ final class RemoteCompactor: Sendable {
         compactor.withLock { compactor in
             compactor.use(aborted: index.aborted)
             for batch in block.batches where batch.lastOffset >= dirtyStart {
-                guard compactor.learn(batch, payload: try? batch.decompressedPayload()) else {
+                guard batch.withDecompressedPayload({ compactor.learn(batch, payload: $0) }) else {
                     return false
                 }
             }
@@ -45,17 +45,18 @@ final class RemoteCompactor: Sendable {
             compactor.use(aborted: index.aborted)
             var kept: [StoredBatch] = []
             for batch in block.batches {
-                switch compactor.left(of: batch, payload: try? batch.decompressedPayload()) {
-                case .whole: kept.append(batch)
-                case .nothing: if batch.lastOffset.next == end { kept.append(batch) }
-                case .part(let records):
-                    let codec = batch.header?.attributes.codec ?? CompressionCodec.none
-                    // Keeping it whole would let a value outlive its tombstone.
-                    guard let payload = codec.compressed(records.payload),
-                        let part = try? batch.keeping(records, payload: payload)
-                    else { return .failure(.superseded) }
-                    kept.append(part)
+                let isDone = batch.withDecompressedPayload { payload in
+                    switch compactor.left(of: batch, payload: payload) {
+                    case .whole: kept.append(batch)
+                    case .nothing: if batch.lastOffset.next == end { kept.append(batch) }
+                    case .part(let records):
+                        guard let part = batch.recompressed(keeping: records) else { return false }
+                        kept.append(part)
+                    }
+                    return true
                 }
+                // Keeping it whole would let a value outlive its tombstone.
+                guard isDone else { return .failure(.superseded) }
             }
             return .success(kept)
         }

@@ -1,4 +1,5 @@
 internal import MartletSchemas
+internal import MartletSessions
 
 /// A schema from a request, parsed against one snapshot, and how it relates to a subject's versions.
 struct Candidate {

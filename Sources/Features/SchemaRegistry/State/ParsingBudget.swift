@@ -1,4 +1,5 @@
 internal import MartletController
+internal import MartletSessions
 
 /// A node's memory for the schemas that requests are parsing and comparing.
 ///

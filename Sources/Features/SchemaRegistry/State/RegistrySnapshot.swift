@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletSchemas
+internal import MartletSessions
 internal import MartletSystemKeyspaces
 
 /// A tenant's registry at one revision, whose schemas are parsed when they are needed.

@@ -2,6 +2,7 @@ internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletCompression
+internal import MartletController
 internal import MartletKafkaWire
 internal import MartletSessions
 internal import MartletStreams
@@ -28,6 +29,9 @@ struct TopicBrowser {
         /// Where the records begin that are newer than all of this page.
         let tail: OffsetCursor
     }
+
+    /// Scans that meet a batch which is larger than their reservation take turns.
+    private static let largeScans = QueuedBudget(limit: 1)
 
     private let client: any KafkaCluster
     private let topic: MetadataResponse.Topic
@@ -81,19 +85,13 @@ struct TopicBrowser {
         // A tail that finds nothing new needs no memory.
         let isIdle = ranges.values.allSatisfy(\.isEmpty)
         let memory = isIdle ? nil : try await request.reserveMemory(Limits.pageBytesMax)
-        defer { withExtendedLifetime(memory) {} }
+        var turn: QueuedBudget.Lease?
+        defer { withExtendedLifetime((memory, turn)) {} }
         var scan = RecordScan(ranges, isBackward: isBackward, limit: limit, select: select)
         while case let offsets = scan.nextFetch(isLate: .now >= deadline, confirm: confirm),
             !offsets.isEmpty
         {
-            scan.receive(
-                try await client.partitions.fetchAvailable(
-                    from: offsets,
-                    in: topic,
-                    codecs: .system
-                ),
-                for: offsets
-            )
+            scan.receive(try await fetch(offsets, turn: &turn), for: offsets)
             try await prepare()
         }
         let remaining = scan.remaining
@@ -110,6 +108,24 @@ struct TopicBrowser {
             tail: isBackward
                 ? OffsetCursor(positions: indexes.map { ends[$0] ?? OffsetCursor.end }) : next
         )
+    }
+
+    private func fetch(
+        _ offsets: [Int32: Int64],
+        turn: inout QueuedBudget.Lease?
+    ) async throws -> [Int32: FetchedPartition] {
+        let codecs = turn == nil ? SystemCodecs(limit: Limits.pageBytesMax) : .system
+        do {
+            return try await client.partitions.fetchAvailable(
+                from: offsets,
+                in: topic,
+                codecs: codecs
+            )
+        } catch {
+            guard turn == nil, case .invalidResponse = error else { throw error }
+        }
+        turn = await Self.largeScans.lease(1, for: .soleTenant)
+        return try await fetch(offsets, turn: &turn)
     }
 
     /// For each partition, the first offset to read, or for a backward scan the offset after it.

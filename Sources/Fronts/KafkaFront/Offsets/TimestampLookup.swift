@@ -1,5 +1,5 @@
-internal import MartletCompression
 internal import MartletModel
+internal import MartletSegments
 internal import MartletStreams
 
 /// A search for a record by timestamp in a snapshot of a partition; it can run on any thread.
@@ -64,8 +64,11 @@ struct TimestampLookup: Sendable {
         var searched = 0
         while case .compressed(let batch, let search) = answer, searched < Limits.batchesSearchedMax
         {
-            if let payload = try? batch.decompressedPayload() {
-                if let found = search.record(in: batch, payload: payload) { return found }
+            let result = batch.withDecompressedPayload { payload in
+                payload.map { search.record(in: batch, payload: $0) }
+            }
+            if let result {
+                if let found = result { return found }
             } else {
                 guard case .timestamp(let wanted) = query, batch.knownTimestamp < wanted else {
                     break
@@ -80,10 +83,11 @@ struct TimestampLookup: Sendable {
 
     private func record(notBefore timestamp: Int64, in batch: StoredBatch) -> TimestampedOffset? {
         let answer = answer(notBefore: timestamp, in: batch)
-        guard case .compressed(let batch, let search) = answer,
-            let payload = try? batch.decompressedPayload()
-        else { return place(answer) }
-        return search.record(in: batch, payload: payload)
+        guard case .compressed(let batch, let search) = answer else { return place(answer) }
+        return batch.withDecompressedPayload { payload in
+            guard let payload else { return place(answer) }
+            return search.record(in: batch, payload: payload)
+        }
     }
 
     private func place(_ answer: OffsetAnswer) -> TimestampedOffset? {

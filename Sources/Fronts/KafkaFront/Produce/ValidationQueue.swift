@@ -3,6 +3,7 @@ internal import MartletBytes
 internal import MartletCompression
 internal import MartletController
 internal import MartletModel
+internal import MartletSegments
 internal import MartletSessions
 internal import MartletStreams
 
@@ -55,11 +56,25 @@ struct ProducedBatch: Sendable {
         return outcomes
     }
 
-    /// Imported records keep their schema IDs unchecked: their schemas may be copied after them.
+    /// It blocks only if the batch is compressed.
     func validated(decodedBytes: inout Int) throws(BatchError) -> ValidatedBatch {
+        try DecompressionGate.shared.run { (limit) throws(BatchError) in
+            try validated(decodedBytes: &decodedBytes, limit: limit)
+        } isTooLarge: {
+            if case .recordsTooLarge = $0 { true } else { false }
+        }
+    }
+
+    /// Imported records keep their schema IDs unchecked: their schemas may be copied after them.
+    private func validated(decodedBytes: inout Int, limit: Int) throws(BatchError) -> ValidatedBatch
+    {
         let byteCount = batch.bytes.count
         if ImportEnvelope.isEnvelope(batch.bytes) {
-            let imported = try ImportEnvelope.normalized(batch, decodedBytes: &decodedBytes)
+            let imported = try ImportEnvelope.normalized(
+                batch,
+                decodedBytes: &decodedBytes,
+                batchLimit: limit
+            )
             return ValidatedBatch(batch: imported, producedByteCount: byteCount)
         }
         var schemaIDs = SchemaIDUses()
@@ -67,7 +82,8 @@ struct ProducedBatch: Sendable {
             under: rules,
             now: receivedAt,
             decodedBytes: &decodedBytes,
-            schemaIDs: &schemaIDs
+            schemaIDs: &schemaIDs,
+            limit: limit
         )
         return ValidatedBatch(batch: stored, producedByteCount: byteCount, schemaIDs: schemaIDs)
     }

@@ -1,6 +1,6 @@
 internal import MartletBytes
-internal import MartletCompression
 internal import MartletModel
+internal import MartletSegments
 internal import MartletStreams
 
 /// The input for one batch of a dead-letter topic, with the headers of KIP-1191.
@@ -31,18 +31,37 @@ struct DeadLetterBatch: Sendable {
     /// Returns the batch, and the offsets that it covers, which may be only the first of `ranges`.
     func build() -> (batch: ByteSlice, offsets: [Range<Offset>]) {
         var (builder, covered) = (BatchBuilder(), [Range<Offset>]())
-        var records = RecordCursor(sources: sources[...])
-        for range in ranges {
-            var next = range.offsets.lowerBound
-            while next < min(range.offsets.upperBound, end),
-                builder.byteCount < Limits.deadLetterBatchBytes
-            {
-                add(records.record(at: next), at: next, of: range, to: &builder)
-                next = next.next
-            }
-            guard next > range.offsets.lowerBound else { break }
-            covered.append(range.offsets.lowerBound..<next)
+        var (ranges, sources) = (ranges[...], sources[...])
+        var next = ranges.first?.offsets.lowerBound ?? end
+        var range: ShareRange? {
+            next < end && builder.byteCount < Limits.deadLetterBatchBytes ? ranges.first : nil
         }
+
+        /// Adds the letters up to `last`, whose records `payload` has if they can be read.
+        func addLetters(
+            through last: Offset,
+            from payload: ByteSlice?,
+            _ header: RecordBatchHeader?
+        ) {
+            var records = RecordCursor(payload, of: header)
+            while next <= last, let range {
+                add(records.record(at: next), at: next, of: range, to: &builder)
+                if next > range.offsets.lowerBound { covered.removeLast() }
+                next = next.next
+                covered.append(range.offsets.lowerBound..<next)
+                guard next == range.offsets.upperBound else { continue }
+                ranges.removeFirst()
+                next = ranges.first?.offsets.lowerBound ?? end
+            }
+        }
+
+        while range != nil, let batch = sources.popFirst() {
+            guard batch.lastOffset >= next else { continue }
+            batch.withDecompressedPayload {
+                addLetters(through: batch.lastOffset, from: $0, batch.header)
+            }
+        }
+        addLetters(through: end, from: nil, nil)
         return (builder.batch, covered)
     }
 
@@ -77,22 +96,16 @@ struct DeadLetterBatch: Sendable {
     }
 }
 
-/// Finds records at ascending offsets, and decompresses each batch at most once.
+/// Finds the records of one batch at ascending offsets.
 private struct RecordCursor {
-    var sources: ArraySlice<StoredBatch>
-    var reader: MartletStreams.RecordReader?
-    var current: Record?
+    private var reader: MartletStreams.RecordReader?
+    private var current: Record?
+
+    init(_ payload: ByteSlice?, of header: RecordBatchHeader?) {
+        if let payload, let header { reader = .init(payload, of: header) }
+    }
 
     mutating func record(at offset: Offset) -> Record? {
-        while let batch = sources.first, batch.lastOffset < offset {
-            sources.removeFirst()
-            (reader, current) = (nil, nil)
-        }
-        guard let batch = sources.first, batch.baseOffset <= offset else { return nil }
-        if reader == nil, let header = batch.header, let payload = try? batch.decompressedPayload()
-        {
-            reader = .init(payload, of: header)
-        }
         while current.map({ $0.offset < offset }) ?? true, let next = try? reader?.next() {
             current = next
         }

@@ -51,6 +51,13 @@ struct FetchedRecordsTests {
         #expect(fetched.nextOffset == 4)
     }
 
+    @Test(arguments: [0, 1])
+    func batchesBeyondTheLimitAreLeftForTheNextFetch(bytesMax: Int) throws {
+        let answer = Self.answer(Self.log([Self.batch("a", "b"), Self.batch("c", "d")]))
+        let fetched = try FetchedRecords(answer, from: 1, codecs: .system, bytesMax: bytesMax)
+        #expect(fetched.records.count == bytesMax && fetched.nextOffset == 1 + bytesMax)
+    }
+
     @Test func whatWasAbortedIsLeftOutUpToItsMarker() throws {
         let marker = ControlRecord(verdict: .abort, coordinatorEpoch: 0)
             .batch(producerID: ProducerID(1), producerEpoch: ProducerEpoch(0), timestamp: 5)

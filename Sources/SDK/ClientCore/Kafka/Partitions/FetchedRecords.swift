@@ -78,17 +78,30 @@ struct FetchedRecords: Equatable {
     private(set) var records: [Record] = []
 
     /// The offset at which the next fetch begins.
-    let nextOffset: Int64
+    private(set) var nextOffset: Int64
 
+    /// The decompressed size of the batches that `records` came from.
+    private(set) var byteCount = 0
+
+    /// It begins no further batch once it has `bytesMax` decompressed bytes.
     init(
         _ answer: FetchResponse.Partition,
         from position: Int64,
-        codecs: any BatchCodecs
+        codecs: any BatchCodecs,
+        bytesMax: Int = .max
     ) throws(KafkaClientError) {
         let fetched = try FetchedBatches(answer, from: position)
         nextOffset = fetched.nextOffset
         for batch in fetched.batches {
-            try batch.decodeRecords(at: position..<Int64.max, into: &records, codecs: codecs)
+            guard byteCount < bytesMax else {
+                nextOffset = max(position, batch.header.baseOffset.number)
+                return
+            }
+            byteCount += try batch.decodeRecords(
+                at: position..<Int64.max,
+                into: &records,
+                codecs: codecs
+            )
         }
     }
 }

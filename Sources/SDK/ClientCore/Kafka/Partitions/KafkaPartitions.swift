@@ -12,6 +12,9 @@ public struct KafkaPartitions: Sendable {
     private static let browsedPartitionBytes: Int32 = 256 << 10
     private static let browsedResponseBytes: Int32 = 1 << 20
 
+    /// A small response can decompress to gigabytes, so the batches beyond this are left for the next fetch.
+    private static let browsedRecordBytes = 4 << 20
+
     /// The offsets in these partitions, or in all; a time after the last record gives the end.
     public func offsets(
         of query: OffsetQuery,
@@ -110,6 +113,7 @@ public struct KafkaPartitions: Sendable {
         }
         let responses: [Int32: FetchResponse] = await cluster.callAvailable(requests)
         var fetched: [Int32: FetchedPartition] = [:]
+        var bytesLeft = Self.browsedRecordBytes
         for answer in responses.sorted(by: { $0.key < $1.key }).flatMap(\.value.topics).flatMap(
             \.partitions
         ) {
@@ -117,7 +121,13 @@ public struct KafkaPartitions: Sendable {
                 answer.errorCode != .offsetOutOfRange
             else { continue }
             try answer.errorCode.check(about: "records of '\(name.text)'")
-            let read = try FetchedRecords(answer, from: position, codecs: codecs)
+            let read = try FetchedRecords(
+                answer,
+                from: position,
+                codecs: codecs,
+                bytesMax: bytesLeft
+            )
+            bytesLeft -= read.byteCount
             fetched[answer.index] = FetchedPartition(
                 records: read.records,
                 nextOffset: read.nextOffset

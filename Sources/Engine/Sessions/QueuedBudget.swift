@@ -1,11 +1,10 @@
-internal import MartletController
-internal import MartletSessions
+public import MartletController
 internal import Synchronization
 
 /// A budget whose holders wait for room, each in the order of its requests.
-final class QueuedBudget: Sendable {
+public final class QueuedBudget: Sendable {
     /// An amount that is held until this object is released.
-    final class Lease: Sendable {
+    public final class Lease: Sendable {
         private let release: @Sendable () -> Void
 
         fileprivate init(release: @escaping @Sendable () -> Void) { self.release = release }
@@ -36,12 +35,12 @@ final class QueuedBudget: Sendable {
 
     private let state: Mutex<State>
 
-    init(limit: Int) { state = Mutex(State(tally: BudgetTally(limit: limit))) }
+    public init(limit: Int) { state = Mutex(State(tally: BudgetTally(limit: limit))) }
 
-    var waitingCount: Int { state.withLock { $0.waiting.count } }
+    public var waitingCount: Int { state.withLock { $0.waiting.count } }
 
     /// It reads as full while a request waits, which even a sole tenant's do from half of the limit on.
-    func gauge(of use: MemoryUse) -> MemoryGauge {
+    public func gauge(of use: MemoryUse) -> MemoryGauge {
         MemoryGauge(use, limitBytes: state.withLock { $0.tally.limit }) { [self] tenant in
             state.withLock { state in
                 if let tenant { return state.tally.held(by: .tenant(tenant)) }
@@ -50,7 +49,7 @@ final class QueuedBudget: Sendable {
         }
     }
 
-    func lease(_ amount: Int, for holder: BudgetHolder) async -> Lease {
+    public func lease(_ amount: Int, for holder: BudgetHolder) async -> Lease {
         await withCheckedContinuation { continuation in
             let request = Request(amount: amount, holder: holder, continuation: continuation)
             let isAdmitted = state.withLock { $0.admit(request) }
