@@ -4,19 +4,19 @@ internal import MartletModel
 
 /// Reads a range incrementally from an O(1) copy of the keyspace.
 ///
-/// Key order needs constant memory; other orders build a list of references. The keys and the
+/// Key order needs constant memory; other orders build a list of positions. The keys and the
 /// summary together equal the response of `Keyspace.range`.
 public struct RangeCursor: Sendable {
     private enum Source {
         /// A tree scan that resumes at this key.
         case tree(from: ByteSlice)
 
-        /// A sorted result and the index of its next version.
-        case list([KeyVersion], next: Int)
+        /// A sorted result and the index of its next version; versions would keep their values in memory.
+        case list([ChangePosition], next: Int)
         case end
     }
 
-    private let keyspace: Keyspace
+    private var keyspace: Keyspace
     private let request: RangeRequest
     private let revision: Revision
     private var source: Source
@@ -51,10 +51,28 @@ public struct RangeCursor: Sendable {
                 seeing: keyspace.revision,
                 &budget
             )
-            source = .list(selected.versions, next: 0)
+            source = .list(selected.versions.map(\.position), next: 0)
             return
         }
         source = request.countOnly ? .end : .tree(from: request.key)
+    }
+
+    /// The memory of the list that an order other than by key needs.
+    public var listBytes: Int {
+        guard case .list(let positions, _) = source else { return 0 }
+        return positions.count * MemoryLayout<ChangePosition>.stride
+    }
+
+    /// Releases the copy of the keyspace; the cursor must be attached again before it is used.
+    public mutating func detach() { keyspace = Keyspace() }
+
+    /// Continues in a later state of the keyspace, which must not have been compacted or replaced.
+    public mutating func attach(to keyspace: Keyspace) {
+        precondition(
+            keyspace.compactRevision <= revision && revision <= keyspace.revision,
+            "a cursor's revision must stay readable"
+        )
+        self.keyspace = keyspace
     }
 
     /// Passes keys to `body` until it returns false, and returns whether more may remain.
@@ -78,7 +96,7 @@ public struct RangeCursor: Sendable {
     private mutating func advance(_ body: (KeyVersion) -> Bool) -> Bool {
         switch source {
         case .tree(let lower): walk(from: lower, body)
-        case .list(let versions, let next): give(versions, from: next, body)
+        case .list(let positions, let next): give(positions, from: next, body)
         case .end: break
         }
         if case .end = source { return false }
@@ -107,16 +125,19 @@ public struct RangeCursor: Sendable {
     }
 
     private mutating func give(
-        _ versions: [KeyVersion],
+        _ positions: [ChangePosition],
         from first: Int,
         _ body: (KeyVersion) -> Bool
     ) {
         var next = first
-        while next < versions.count {
+        while next < positions.count {
+            guard let version = keyspace.history.log.value(of: positions[next]) else {
+                preconditionFailure("a version of a readable revision is gone")
+            }
             next += 1
-            if !body(versions[next - 1]) { break }
+            if !body(version) { break }
         }
-        source = next < versions.count ? .list(versions, next: next) : .end
+        source = next < positions.count ? .list(positions, next: next) : .end
     }
 
     /// Returns the response's `count` and `more` fields after `given` keys were returned.

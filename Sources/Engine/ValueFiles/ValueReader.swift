@@ -7,27 +7,20 @@ public import MartletModel
 ///
 /// Corrupt, truncated and missing files throw `StorageError.damaged`, and I/O errors `.failed`.
 public final class ValueReader<Storage: Disk> {
-    private struct BlockID: Hashable {
-        let group: GroupID
-        let file: UInt64
-        let offset: Int
-        let checksum: UInt32
-    }
-
     private let disk: Storage
     private let directory: String
-    private var blocks = LRUTable<BlockID, [Block.Value]>(
-        countMax: Limits.readerBlocksMax,
-        costMax: Limits.readerBytesMax
-    )
+    private let blocks: BlockCache
+    private let number: Int
 
     /// The complete files that a group's manifest does not list, once a missing value was looked for.
     private var unlisted: [GroupID: [ValueFile]] = [:]
 
     /// `directory` holds the folders of a shard's groups.
-    public init(on disk: Storage, in directory: String) {
+    public init(on disk: Storage, in directory: String, blocks: BlockCache = BlockCache()) {
         self.disk = disk
         self.directory = directory
+        self.blocks = blocks
+        number = blocks.addReader()
     }
 
     /// Returns bytes that match the handle's digest, and share no buffer with other values.
@@ -99,19 +92,18 @@ public final class ValueReader<Storage: Disk> {
         of file: ValueFile,
         _ group: GroupID
     ) throws(StorageError) -> [Block.Value] {
-        let id = BlockID(
+        let key = BlockCache.Key(
+            reader: number,
             group: group,
             file: file.number,
             offset: block.offset,
             checksum: block.checksum
         )
-        if let values = blocks.use(id) { return values }
+        if let values = blocks.values(of: key) { return values }
         let decoded = try open(file, of: group).read(block) { (stored) throws(DecodeError) in
             try Block(stored: stored).values()
         }
-        // A block above the limit is kept alone, as the small values in it would each read it again.
-        let byteCount = decoded.reduce(0) { $0 + $1.bytes.count }
-        blocks.insert(decoded, for: id, cost: min(byteCount, Limits.readerBytesMax))
+        blocks.insert(decoded, for: key)
         return decoded
     }
 

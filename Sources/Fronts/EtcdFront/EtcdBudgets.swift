@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletSessions
 
 /// The node-wide limits of the etcd front; all fronts of a node must share one instance.
@@ -35,6 +36,14 @@ public final class EtcdBudgets: Sendable {
         calls = SharedBudget(limit: settings.responseBudgetBytes)
         let tokenCount = max(Limits.tokensMax / 8, settings.responseBudgetBytes >> 10)
         tokens = SharedBudget(limit: min(tokenCount, Limits.tokensMax))
+    }
+
+    /// Charges bytes that a response can do without; nil unless half of `heldResponses` stays free.
+    func spareLease(_ byteCount: Int, for holder: BudgetHolder) -> BudgetLease? {
+        guard heldResponses.available(to: holder) - byteCount >= heldResponses.limit / 2 else {
+            return nil
+        }
+        return BudgetLease(byteCount, of: heldResponses, for: holder)
     }
 
     var memoryGauges: [MemoryGauge] {

@@ -15,6 +15,7 @@ internal import MartletNodeSettings
 internal import MartletOIDC
 internal import MartletOTLP
 internal import MartletSchemaRegistry
+internal import MartletSegments
 internal import MartletSessions
 internal import MartletSystemEnvironment
 internal import MartletTelemetry
@@ -48,6 +49,7 @@ final class ShardHost: Sendable {
     private let health = NodeHealthService()
     private let isolation: PeerIsolation?
     private let schemaIDs = SchemaIDLookup()
+    private let valueBlocks: BlockCache
     private let watch = LoopWatch()
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
@@ -74,6 +76,8 @@ final class ShardHost: Sendable {
         self.certificates = certificates
         storage = recovered.shards.map(\.storage)
         watermarks = recovered.watermarks
+        valueBlocks = BlockCache(bytesMax: configuration.memory.valueBlockBytes)
+        DecompressionGate.shared.allowConcurrent(bytesMax: configuration.memory.batchBytes)
         group = MultiThreadedEventLoopGroup(numberOfThreads: storage.count, metricsDelegate: watch)
         let shards = group.makeIterator().enumerated().map { ShardLoop(ShardID($0), on: $1) }
         self.shards = shards
@@ -145,6 +149,7 @@ final class ShardHost: Sendable {
         try await shards[id.number].start { [self] scheduler in
             Scheduler.hasten()
             let (path, cipher) = (configuration.dataDirectory, storage[id.number].cipher)
+            let blocks = valueBlocks
             let environment = ShardEnvironment(
                 scheduler: scheduler,
                 storage: ThreadedStorage(
@@ -165,7 +170,14 @@ final class ShardHost: Sendable {
                 workers: workers,
                 codecWorkers: codecWorkers,
                 values: ValueEnvironment(readers: readWorkers, appliers: applyWorkers) {
-                    FileValueSource($1, of: $0, root: path, shard: id, cipher: cipher)
+                    FileValueSource(
+                        $1,
+                        of: $0,
+                        root: path,
+                        shard: id,
+                        cipher: cipher,
+                        blocks: blocks
+                    )
                 },
                 observer: ServerObserver(
                     of: id,

@@ -6,6 +6,7 @@ import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
+import MartletSessions
 import Synchronization
 import Testing
 
@@ -74,6 +75,40 @@ import Testing
         let response: RangeResponse = try client.call(.range, request)
         #expect(response.kvs == Array(pairs.prefix(limit)))
         #expect(response.count == 37 && response.more == (limit < 37))
+    }
+
+    @Test(arguments: [EtcdMethod.range, .rangeStream])
+    func responsesThatWaitKeepLittle(method: EtcdMethod) throws {
+        for number in 0..<500 { node.put(PutRequest(key: ByteSlice("k/0\(number)"))) }
+        let request = RangeRequest(key: all.key, rangeEnd: "k/116")
+        client.becomeUnwritable()
+        let streams = (0..<30).map { _ in client.open(method) }
+        for stream in streams { client.http.finishRequest(stream, request.encoded) }
+        try client.exchange()
+        let budgets = node.front.context.budgets
+        #expect(budgets.heldResponses.used <= budgets.heldResponses.limit / 2)
+        try client.becomeWritable()
+        for stream in streams {
+            let keys =
+                method == .range
+                ? try client.take(stream, as: RangeResponse.self).flatMap(\.kvs)
+                : try client.take(stream, as: RangeStreamResponse.self).flatMap {
+                    $0.rangeResponse?.kvs ?? []
+                }
+            #expect(Array(keys.dropFirst(500)) == Array(pairs.prefix(16)))
+        }
+        #expect(budgets.heldResponses.used == 0)
+    }
+
+    @Test func aPreviousValueNeedsItsMemoryToo() throws {
+        let put = PutRequest(key: "a", value: ByteSlice([UInt8](repeating: 1, count: 300_000)))
+        let _: PutResponse = try client.call(.put, put)
+        let overwrite = PutRequest(key: put.key, prevKv: true)
+        var other = node.shard.keyspace(.defaultKeyspace)?.responseMemory.reserve(4 << 20)
+        #expect(try client.call(.put, overwrite).ending == ErrorMapping.tooManyRequests)
+        withExtendedLifetime(other.take()) {}
+        let response: PutResponse = try client.call(.put, overwrite)
+        #expect(response.prevKv?.value == put.value)
     }
 
     @Test func aResponseThatIsBuiltWholeIsLimited() throws {

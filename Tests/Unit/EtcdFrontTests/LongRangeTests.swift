@@ -169,7 +169,7 @@ import Testing
             var given = range.opening().array
             var isLast = false
             while !isLast {
-                let piece = try range.piece(bytes: bytes)
+                let piece = try range.piece(bytes: bytes, of: keyspace)
                 given += piece.bytes.array
                 isLast = piece.isLast
             }

@@ -51,6 +51,16 @@ import Testing
         }
     }
 
+    @Test func readsDoNotOverfillTheCacheBetweenTicks() throws {
+        let cluster = try ValueCluster()
+        cluster.fill()
+        for number in 0..<10 {
+            _ = try cluster.leader.value(of: ValueCluster.key(number))
+            cluster.settle()
+        }
+        #expect(cluster.leader.usage.cachedBytes == 3_000)
+    }
+
     @Test func aReaderPinsFilesThatACompactionHasEmptied() throws {
         let cluster = try ValueCluster()
         cluster.fill()
@@ -91,6 +101,20 @@ import Testing
         overwriteAndCompact(cluster)
         cluster.pass(ticks: 10)
         #expect(throws: KeyspaceError.self) { try reader.range(RangeRequest(key: "k0")) }
+    }
+
+    @Test(arguments: [1, 16, 550, 100_000])
+    func theTailsThatAreSparedFitTheCache(keyspaceCount: Int) {
+        var settings = ValueSettings()
+        settings.cacheBytes = 16 << 20
+        // Flushes begin at half of the cache.
+        let tail = settings.flushedBytesMin(
+            keyspaceCount: keyspaceCount,
+            unflushedBytes: settings.cacheBytes / 2,
+            shardCount: 1
+        )
+        #expect(tail * keyspaceCount <= settings.cacheBytes / 4)
+        #expect(keyspaceCount > 16 || tail >= settings.unflushedBytesMin)
     }
 
     @Test func writesWaitForASlowFlush() throws {

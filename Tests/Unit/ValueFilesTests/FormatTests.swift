@@ -39,6 +39,23 @@ import Testing
         #expect(try read(from: replica) == value)
     }
 
+    @Test func readersShareTheRoomForBlocks() throws {
+        let (files, blocks) = (try load().files, BlockCache())
+        let position = ChangePosition(revision: Revision(2))
+        let handle = ValueHandle(
+            history: history,
+            position: position,
+            digest: ValueDigest(of: value)
+        )
+        let readers = (0..<100).map { _ in ValueReader(on: disk, in: "groups", blocks: blocks) }
+        func countReads() -> Int {
+            readers.count { (try? $0.value(of: handle, in: files, group: group)) == value }
+        }
+        #expect(countReads() == 100)
+        stored.bytes = []
+        #expect(countReads() == 16)
+    }
+
     @Test func everyChangedByteAndEveryTruncationIsDamage() throws {
         let (intact, file) = (stored.bytes, try load().files.files[0])
         for offset in intact.indices {

@@ -5,10 +5,13 @@ struct ValueOrder {
     private typealias Entry = (version: KeyVersion, prefix: ByteSlice)
 
     let history: KeyHistory
-    var bytesMax = Limits.sortedValueBytesMax
+
+    /// Nil for the limit of the history's source.
+    var bytesMax: Int?
 
     /// Equal values stay in ascending key order.
     func sort(_ versions: inout [KeyVersion], isDescending: Bool) throws(KeyspaceError) {
+        let bytesMax = bytesMax ?? history.source?.sortedBytesMax ?? 0
         let prefixBytes = bytesMax / max(1, versions.count)
         var entries = try versions.map { (version) throws(KeyspaceError) -> Entry in
             let value = try history.value(of: version)

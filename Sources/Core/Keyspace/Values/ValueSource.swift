@@ -10,12 +10,17 @@ public protocol ValueSource: AnyObject, Sendable {
 
     /// Whether a repair has established that no replica has the value; a failed read does not.
     func isLost(_ handle: ValueHandle) -> Bool
+
+    /// The bytes of these values that a sort may keep in memory.
+    var sortedBytesMax: Int { get }
 }
 
 extension ValueSource {
     public func willReturn(byteCount: Int) throws(ValueError) {}
 
     public func isLost(_ handle: ValueHandle) -> Bool { false }
+
+    public var sortedBytesMax: Int { Limits.sortedValueBytesMax }
 }
 
 /// Why this replica cannot supply a value; never the outcome of a committed command.

@@ -14,7 +14,7 @@ public struct ValueEnvironment: Sendable {
     /// Threads for committed commands and the watches that these wait for, which must not queue behind long reads.
     public var appliers: any Workers
 
-    /// Makes a source that retains the manifest; it is called on the shard, and so must do no I/O.
+    /// Makes a source that retains the manifest; any thread calls it, even the shard, so it must do no I/O.
     public var open: Opener
 
     public init(readers: any Workers, appliers: any Workers, open: @escaping Opener) {

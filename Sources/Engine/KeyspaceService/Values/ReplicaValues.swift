@@ -5,9 +5,6 @@ internal import MartletValueFiles
 
 /// Connects one replica of a keyspace to its value files, their readers and the node's cache.
 final class ReplicaValues {
-    /// The share of the cache that one reader may fill, so that a scan does not displace all hot values.
-    private static let cacheShareOfReader = 16
-
     /// Five seconds; until a snapshot covers a command, a start needs the values that it compared or kept.
     private static let replayedOperandTicks = 100
 
@@ -19,6 +16,12 @@ final class ReplicaValues {
 
     /// Whether a command was ever allowed to proceed without a lost value.
     private var keepsLostValues = false
+
+    /// The number of times that the manifest has been replaced.
+    private var filesVersion = 0
+
+    /// The copy of the readers that follow the keyspace, while there are any.
+    private weak var shared: LatestKeyspace.SharedCopy?
 
     private unowned let service: KeyspaceService
 
@@ -56,14 +59,26 @@ final class ReplicaValues {
     /// Returns a source that pins the current files; nil if no value can have been evicted.
     func makeSource(bytesMax: Int, admits: Bool, lost: Set<ValueHandle> = []) -> (any ValueSource)?
     {
-        guard let (group, slot) = address, let host = service.host else { return nil }
         if !lost.isEmpty { keepsLostValues = true }
-        let share = max(1, service.settings.values.cacheBytes / Self.cacheShareOfReader)
-        return ReportingValueSource(
-            host.open(group, storage.manifest),
-            bytesMax: bytesMax,
-            admittedBytesMax: admits ? share : 0,
-            lost: lost,
+        return sources?.makeSource(bytesMax: bytesMax, admits: admits, lost: lost)
+    }
+
+    /// Returns the shared copy after bringing it up to date, or else a new one.
+    func share(_ keyspace: Keyspace) -> LatestKeyspace.SharedCopy {
+        if let shared, shared.advance(to: keyspace, sources) { return shared }
+        let copy = LatestKeyspace.SharedCopy(keyspace, sources)
+        shared = copy
+        return copy
+    }
+
+    private var sources: ValueSourceFactory? {
+        guard let (group, slot) = address, let host = service.host else { return nil }
+        return ValueSourceFactory(
+            group: group,
+            files: storage.manifest,
+            filesVersion: filesVersion,
+            open: host.values.open,
+            settings: service.settings.values,
             reads: service.cache.reads
         ) { [post = host.post, generation = storage.retired.generation] report in
             post { $0.deliver(to: slot) { $0.values.receive(report, generation, in: $1) } }
@@ -86,6 +101,7 @@ final class ReplicaValues {
     func didSave(_ files: ValueManifest) {
         guard let address else { return }
         storage.didSave(files, at: now)
+        filesVersion += 1
         cached.didFlush()
         publish(cachedBytes: cached.footprint.cachedBytes)
         service.repairs.didChangeFiles(of: address.group)
@@ -93,6 +109,7 @@ final class ReplicaValues {
 
     func didRestore(_ stored: KeyspaceReplica, in replica: Replica) {
         storage.didRestore(stored, at: now)
+        filesVersion += 1
         cached.didRestore()
         join(stored.keyspace, in: replica)
     }
@@ -105,6 +122,7 @@ final class ReplicaValues {
         if cached.hasWork {
             let evicted = cached.update(&keyspace, files: storage.manifest)
             service.cache.counters.evictedBytes += UInt64(evicted)
+            if evicted > 0, shared?.advance(to: keyspace, sources) == false { shared = nil }
             if cached.hasWork { service.engine.replicas.touch(replica) }
         }
         publish(cachedBytes: keyspace.cachedByteCount)
@@ -129,7 +147,8 @@ final class ReplicaValues {
 
     private func receive(_ report: ReadReport, _ generation: Int, in replica: Replica) {
         switch report {
-        case .loaded(let handle, let value): cached.didLoad(value, as: handle)
+        case .loaded(let handle, let value):
+            if service.cache.admitsReads { cached.didLoad(value, as: handle) }
         case .failed(let handle):
             service.cache.counters.failedReads += 1
             service.repairs.suspect(handle, of: replica.id)

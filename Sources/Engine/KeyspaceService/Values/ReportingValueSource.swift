@@ -1,5 +1,7 @@
 internal import MartletBytes
 internal import MartletKeyspace
+internal import MartletModel
+internal import MartletValueFiles
 internal import Synchronization
 
 /// What a reader on another thread tells its keyspace's machine.
@@ -20,9 +22,39 @@ final class ReadCount: Sendable {
     func increment() { count.add(1, ordering: .relaxed) }
 }
 
+/// Makes sources that pin one set of a replica's files; any thread may use it.
+struct ValueSourceFactory: Sendable {
+    /// The share of the cache that one reader may fill, so that a scan does not displace all hot values.
+    private static let cacheShareOfReader = 16
+
+    let group: GroupID
+    let files: ValueManifest
+
+    /// Changes whenever `files` does.
+    let filesVersion: Int
+    let open: ValueEnvironment.Opener
+    let settings: ValueSettings
+    let reads: ReadCount
+    let report: @Sendable (ReadReport) -> Void
+
+    func makeSource(bytesMax: Int, admits: Bool, lost: Set<ValueHandle> = []) -> any ValueSource {
+        ReportingValueSource(
+            open(group, files),
+            bytesMax: bytesMax,
+            admittedBytesMax: admits ? max(1, settings.cacheBytes / Self.cacheShareOfReader) : 0,
+            sortedBytesMax: settings.sortedBytesMax,
+            lost: lost,
+            reads: reads,
+            report: report
+        )
+    }
+}
+
 /// Limits what one copy of a keyspace returns from files, and reports its reads to the shard.
 final class ReportingValueSource: ValueSource {
     private static let bytesBetweenReports = 1 << 20
+
+    let sortedBytesMax: Int
 
     private let files: any ValueSource
     private let bytesMax: Int
@@ -38,6 +70,7 @@ final class ReportingValueSource: ValueSource {
         _ files: any ValueSource,
         bytesMax: Int,
         admittedBytesMax: Int,
+        sortedBytesMax: Int,
         lost: Set<ValueHandle>,
         reads: ReadCount,
         report: @escaping @Sendable (ReadReport) -> Void
@@ -45,6 +78,7 @@ final class ReportingValueSource: ValueSource {
         self.files = files
         self.bytesMax = bytesMax
         self.admittedBytesMax = admittedBytesMax
+        self.sortedBytesMax = sortedBytesMax
         self.lost = lost
         self.reads = reads
         self.report = report

@@ -16,13 +16,18 @@ public struct ResponseMemory {
         deinit { for total in totals { total.add(-byteCount) } }
     }
 
+    /// Hundreds of responses may wait for their clients, so only small ones go uncounted.
+    private static let smallBytesMax = 256 << 10
+
     private unowned let service: KeyspaceService
     private let reserved = ReservedBytes()
 
     init(_ service: KeyspaceService) { self.service = service }
 
     /// The largest response that needs no reservation; it can double before its command is applied.
-    public var unreservedBytesMax: Int { service.settings.values.responseBytesMax / 2 }
+    public var unreservedBytesMax: Int {
+        min(Self.smallBytesMax, service.settings.values.responseBytesMax / 2)
+    }
 
     /// The most that the node's responses can reserve.
     public var reservedBytesMax: Int { service.settings.values.reservedBytesMax }

@@ -6,9 +6,6 @@ internal import MartletValueFiles
 ///
 /// A shard may exceed its share while the node has room. The budget is checked at each tick.
 final class ValueCache {
-    /// The keyspaces that may keep `unflushedBytesMin` each, however small the budget is.
-    private static let tailsMin = 16
-
     let reads = ReadCount()
     var counters = ValueUsage()
 
@@ -49,6 +46,11 @@ final class ValueCache {
             && excess(over: settings.cacheBytes, \.unflushedBytes) > settings.excessBytesMax
     }
 
+    /// Whether values that were read may enter; fast readers could fill many budgets between two ticks.
+    var admitsReads: Bool {
+        excess(over: settings.cacheBytes, \.cachedBytes) <= settings.cacheBytes / 4
+    }
+
     func add(_ values: ReplicaValues, of replica: Replica) { members.append((values, replica)) }
 
     func remove(_ values: ReplicaValues) {
@@ -87,17 +89,11 @@ final class ValueCache {
         }
     }
 
-    /// Keyspaces with far less than the average are spared, and so are small tails while they are few.
     private var flushedBytesMin: Int {
-        let count = max(1, members.count)
-        let tails = max(
-            settings.cacheBytes / 4 / shardCount,
-            Self.tailsMin * settings.unflushedBytesMin
-        )
-        return max(
-            1,
-            min(settings.unflushedBytesMin, tails / count),
-            footprint.unflushedBytes / count / 2
+        settings.flushedBytesMin(
+            keyspaceCount: members.count,
+            unflushedBytes: footprint.unflushedBytes,
+            shardCount: shardCount
         )
     }
 

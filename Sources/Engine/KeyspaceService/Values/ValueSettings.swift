@@ -24,6 +24,9 @@ public struct ValueSettings: Sendable {
     /// What larger responses may reserve on the node together; the default is the limit of a gRPC message.
     public var reservedBytesMax = Int(Int32.max)
 
+    /// The evicted values that one sort by value keeps in memory.
+    public var sortedBytesMax = 32 << 20
+
     /// The delay between a compaction and the snapshot that frees its disk space: 2 seconds.
     public var cleaningDelayTicks = 40
 
@@ -36,5 +39,17 @@ public struct ValueSettings: Sendable {
     /// A clean stop empties the journal of a shard that has this much in keyspaces with files.
     public var checkpointBytesMin = 16 << 20
 
+    /// The keyspaces that may keep `unflushedBytesMin` each, however small the budget is.
+    private static let tailsMin = 16
+
     public init() {}
+
+    /// The unflushed bytes from which a full cache flushes one of a shard's keyspaces.
+    ///
+    /// Keyspaces with far less than the average are spared, and so are small tails while they are few.
+    public func flushedBytesMin(keyspaceCount: Int, unflushedBytes: Int, shardCount: Int) -> Int {
+        let count = max(1, keyspaceCount)
+        let tails = max(cacheBytes / 4 / shardCount, Self.tailsMin * unflushedBytesMin)
+        return max(1, min(unflushedBytesMin, tails / count), unflushedBytes / count / 2)
+    }
 }

@@ -386,10 +386,12 @@ final class ActiveCalls {
     /// Runs `work` on a worker, then `completion` unless the work failed or the call has ended.
     ///
     /// A call has at most one job. A failure, or a full queue of fresh jobs, fails the call.
+    /// A job that has waited for its turn is dropped unless it `isWanted`.
     func offload<Value: Sendable>(
         _ call: Call,
         to pool: JobPool = .workers,
         as standing: JobAdmission = .fresh,
+        if isWanted: (() -> Bool)? = nil,
         _ work: @escaping @Sendable () -> Result<Value, GRPCStatus>,
         then completion: @escaping (Value) -> Void
     ) {
@@ -398,7 +400,7 @@ final class ActiveCalls {
         }
         if pool != .workers { entries[call.id]?.readsFiles = true }
         gate(of: pool).submit(for: call.holder) { [unowned self] in
-            guard isActive(call) else { return false }
+            guard isActive(call), isWanted?() != false else { return false }
             precondition(!jobs.contains(call.id), "\(call.method) already has a job")
             let job = context.offload(to: pool, as: standing, work) { [unowned self] result in
                 jobs.remove(call.id)

@@ -13,7 +13,7 @@ internal import MartletModel
 struct OperandCheck: Sendable {
     private let request: TxnRequest
     private let login: Login
-    private let keyspace: Keyspace
+    private let latest: LatestKeyspace
 
     /// Nil if no outcome needs an evicted value.
     init?(_ request: TxnRequest, by login: Login, in machine: KeyspaceMachine?) {
@@ -23,11 +23,12 @@ struct OperandCheck: Sendable {
         else { return nil }
         self.request = request
         self.login = login
-        keyspace = machine.readable(bytesMax: machine.responseMemory.reservedBytesMax)
+        latest = machine.latest(bytesMax: machine.responseMemory.reservedBytesMax)
     }
 
     /// Reads the values and discards them; it blocks.
     func run() -> Result<Void, GRPCStatus> {
+        let keyspace = latest.keyspace
         do throws(KeyspaceError) {
             if keyspace.access.isEnabled { try keyspace.authorize(request, by: login) }
             for operand in request.operands {

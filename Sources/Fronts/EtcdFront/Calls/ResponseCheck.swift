@@ -8,8 +8,11 @@ internal import MartletModel
 struct ResponseCheck: Sendable {
     private let request: TxnRequest
     private let login: Login
-    private let keyspace: Keyspace
+    private let latest: LatestKeyspace
     private let limit: Int
+
+    /// The bytes to reserve, if they were found without `run`.
+    let knownByteCount: Int?
 
     /// Nil if the response needs no reservation; `limit` is the caller's own.
     init?(_ request: TxnRequest, by login: Login, in machine: KeyspaceMachine?, limit: Int) {
@@ -21,11 +24,13 @@ struct ResponseCheck: Sendable {
         self.request = request
         self.login = login
         self.limit = min(limit, machine.responseMemory.reservedBytesMax)
-        keyspace = machine.readable(admits: false)
+        knownByteCount = byteCount ?? .max <= self.limit ? byteCount : nil
+        latest = machine.latest(admits: false)
     }
 
     /// Returns the bytes to reserve; it blocks.
     func run() -> Result<Int, GRPCStatus> {
+        let keyspace = latest.keyspace
         do throws(KeyspaceError) {
             if keyspace.access.isEnabled { try keyspace.authorize(request, by: login) }
             // Writes in flight can change which branch runs, so the larger one counts if it fits.

@@ -1,6 +1,8 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletEtcdWire
 internal import MartletHTTP2Wire
+internal import MartletSessions
 
 /// Writes one call's protobuf responses as JSON, in the format of etcd's gateway.
 final class GatewayResponse {
@@ -9,6 +11,10 @@ final class GatewayResponse {
 
     private let channel: any HTTPResponseSink
     private let request: HTTP1Request
+    private let budgets: EtcdBudgets
+
+    /// The charge for `text` while the rest of its message is awaited.
+    private var lease: BudgetLease?
 
     /// Converts the message whose bytes are arriving.
     private var transcoder: IncrementalTranscoder?
@@ -23,7 +29,13 @@ final class GatewayResponse {
     /// Whether the connection can serve another request afterwards.
     private(set) var keepsAlive: Bool
 
-    init(to request: HTTP1Request, _ method: EtcdMethod, on channel: any HTTPResponseSink) {
+    init(
+        to request: HTTP1Request,
+        _ method: EtcdMethod,
+        on channel: any HTTPResponseSink,
+        budgets: EtcdBudgets
+    ) {
+        self.budgets = budgets
         self.request = request
         self.method = method
         self.channel = channel
@@ -54,7 +66,8 @@ final class GatewayResponse {
         if transcoder?.isComplete == true { transcoder = nil }
         let endsLine = transcoder == nil && method.streamsResponses
         if endsLine { text += "}\n".utf8 }
-        if endsLine || isPartlyWritten || text.count > Limits.gatewayBufferBytes {
+        lease = nil
+        if endsLine || isPartlyWritten || !holdsBackText() {
             sendStreamHead()
             channel.writeBody(exchange(&text, with: []))
             isPartlyWritten = !endsLine
@@ -64,7 +77,7 @@ final class GatewayResponse {
 
     func finish(_ status: GRPCStatus) {
         guard !isFinished else { return }
-        isFinished = true
+        (isFinished, lease) = (true, nil)
         if isPartlyWritten, status.code != .ok {
             keepsAlive = false
             return channel.abortResponse()
@@ -83,6 +96,14 @@ final class GatewayResponse {
             body: String(decoding: body, as: UTF8.self)
         )
         channel.write(response, keepsAlive: keepsAlive)
+    }
+
+    /// Whether `text` may stay unwritten, so that an error can still replace it.
+    private func holdsBackText() -> Bool {
+        guard text.count <= Limits.gatewayBufferBytes else { return false }
+        guard transcoder != nil, text.count > Limits.callBytes else { return true }
+        lease = budgets.spareLease(text.count, for: .soleTenant)
+        return lease != nil
     }
 
     private func beginMessage(length: Int) {

@@ -180,7 +180,12 @@ final class HTTP2Gateway {
 
     private func call(_ method: EtcdMethod, with upload: Upload, on stream: StreamID) {
         let (request, sink) = (upload.request, StreamSink(http, stream))
-        responses[stream] = GatewayResponse(to: request, method, on: sink)
+        responses[stream] = GatewayResponse(
+            to: request,
+            method,
+            on: sink,
+            budgets: front.context.budgets
+        )
         do throws(GRPCStatus) {
             let converted = try GatewayCall(
                 method,

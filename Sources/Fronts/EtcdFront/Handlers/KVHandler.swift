@@ -92,10 +92,10 @@ final class KVHandler: CallHandler {
         else { return }
         guard proposer.admits(call, growth: Keyspace.cost(of: request)) else { return }
         calls.context.countKey(request.key, of: call, byteCount: payload.count)
-        guard request.ignoreValue else { return proposer.submit(call, payload) }
-        charge(call, keptBytes: valueBytes(of: request.key, call))
+        guard request.ignoreValue || request.prevKv else { return proposer.submit(call, payload) }
+        if request.ignoreValue { charge(call, keptBytes: valueBytes(of: request.key, call)) }
         let equivalent = TxnRequest(success: [RequestOp(request: .requestPut(request))])
-        proposer.submit(call, payload, .put, checking: equivalent)
+        submit(call, payload, .put, checking: equivalent)
     }
 
     private func deleteRange(_ call: Call, _ message: UnsafeRawBufferPointer) {
@@ -166,7 +166,7 @@ final class KVHandler: CallHandler {
                 return responses.reply(call, offloading: request, in: machine, isShort: false)
             }
             calls.completeHeader(&response.header, call)
-            responses.reply(call, range: response)
+            responses.reply(call, range: response, to: request, in: machine)
         } catch {
             guard error == .value(.evicted) else { return calls.fail(call, error) }
             responses.reply(call, offloading: request, in: machine, isShort: true)
@@ -178,10 +178,12 @@ final class KVHandler: CallHandler {
         _ request: RangeRequest,
         _ machine: KeyspaceMachine
     ) throws(KeyspaceError) {
-        let keyspace = responses.readable(machine, isWhole: false, isShort: false)
+        let latest = responses.latest(machine, isWhole: false, isShort: false)
+        let keyspace = latest.keyspace
         try keyspace.authorize(request, by: call.login)
         let header = calls.header(call, revision: keyspace.revision.number)
-        responses.stream(call, StreamedResponse(try RangeStream(request, of: keyspace, header)))
+        let range = try RangeStream(request, of: keyspace, header)
+        responses.stream(call, StreamedResponse(range, following: latest))
     }
 
     private func history(_ call: Call, _ message: ByteSlice) {
@@ -255,6 +257,10 @@ final class KVHandler: CallHandler {
         guard let check = responseCheck(call, request) else {
             return proposer.submit(call, payload, kind, checking: request)
         }
+        if let byteCount = check.knownByteCount {
+            if reserve(byteCount, call) { proposer.submit(call, payload, kind, checking: request) }
+            return
+        }
         proposer.postpone(call, payload, kind, for: check.run) {
             [unowned self] payload, byteCount in
             if reserve(byteCount, call) { proposer.submit(call, payload, kind, checking: request) }
@@ -294,6 +300,10 @@ final class KVHandler: CallHandler {
 
     private func read(_ call: Call, _ request: TxnRequest) {
         guard let check = responseCheck(call, request) else { return answer(call, request) }
+        if let byteCount = check.knownByteCount {
+            if reserve(byteCount, call) { answer(call, request) }
+            return
+        }
         calls.offload(call, to: .readers, check.run) { [unowned self] byteCount in
             if reserve(byteCount, call) { answer(call, request) }
         }
@@ -302,7 +312,7 @@ final class KVHandler: CallHandler {
     private func answer(_ call: Call, _ request: TxnRequest) {
         guard let machine = calls.requireMachine(call) else { return }
         if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
-        let header = calls.header(call, revision: machine.inspect { $0.revision.number })
+        let header = calls.header(call, revision: 0)
         let isLarge = machine.inspect { $0.keysHeld } > Limits.keysInTransactionOnLoopMax
         responses.reply(call, from: machine, isSlow: isLarge && request.readsRanges) {
             [reservation = reservations[call.id]] (keyspace) throws(KeyspaceError) in
@@ -310,6 +320,7 @@ final class KVHandler: CallHandler {
             defer { withExtendedLifetime(reservation) {} }
             var response = try keyspace.read(request, by: call.login)
             response.header = header
+            response.header?.revision = keyspace.revision.number
             return response
         }
     }

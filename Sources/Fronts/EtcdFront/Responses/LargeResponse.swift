@@ -19,6 +19,9 @@ struct LargeResponse {
 
     init(_ encoded: SplicedMessage) { content = .encoded(encoded) }
 
+    /// The bytes that it does not share with the keyspace.
+    var heldBytes: Int { if case .encoded(let message) = content { message.count } else { 0 } }
+
     /// gRPC's prefix and what comes before the keys; to be sent first.
     func opening() -> ByteSlice {
         var writer = ByteWriter(capacity: 64)

@@ -6,11 +6,10 @@ internal import MartletKeyspaceModel
 /// A range's answer of any length: measured once, then encoded piece by piece from the tree.
 ///
 /// gRPC wants a message's length before its first byte, so all keys are walked over twice. What
-/// waits for the client is one piece and a copy of the keyspace, never the list. Opening, pieces
+/// waits for the client is a position in the keyspace, never the list. Opening, pieces
 /// and closing are one after the other the bytes that the whole answer would have; made on a
 /// worker's thread, as a range may pass over any number of deleted keys between two that are there.
 struct LongRange: Sendable {
-    let pool: JobPool
     private let header: ResponseHeader
     private let summary: RangeCursor.Summary
     private var cursor: RangeCursor
@@ -22,13 +21,18 @@ struct LongRange: Sendable {
     ) throws(KeyspaceError) {
         self.header = header
         cursor = try RangeCursor(request, in: keyspace)
-        pool = JobPool(reading: keyspace)
         summary = cursor.summary { pair, valueBytes in
             ByteWriter.fieldLength(
                 pair.encodedLength + (valueBytes > 0 ? ByteWriter.fieldLength(valueBytes) : 0)
             )
         }
     }
+
+    /// The memory that it keeps between pieces.
+    var heldBytes: Int { cursor.listBytes }
+
+    /// Releases the keyspace, which each piece is then given anew.
+    mutating func detach() { cursor.detach() }
 
     /// Reads the response at once, instead of its pieces.
     mutating func whole() throws(KeyspaceError) -> RangeResponse {
@@ -56,7 +60,12 @@ struct LongRange: Sendable {
     }
 
     /// The next keys, and whether some may be left.
-    mutating func piece(bytes: Int) throws(KeyspaceError) -> (bytes: ByteSlice, isLast: Bool) {
+    mutating func piece(
+        bytes: Int,
+        of keyspace: Keyspace
+    ) throws(KeyspaceError) -> (bytes: ByteSlice, isLast: Bool) {
+        cursor.attach(to: keyspace)
+        defer { cursor.detach() }
         var part = RangeResponse()
         var length = 0
         let mayHaveMore = try cursor.next { value in

@@ -1,3 +1,4 @@
+internal import MartletAccess
 internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
@@ -16,7 +17,10 @@ final class ResponseWriter {
     /// A response that waits for its call to become writable.
     private enum Paused {
         case large(LargeResponse)
-        case longRange(LongRange)
+        case longRange(LongRange, LatestKeyspace)
+
+        /// The last fields of a long range.
+        case closing(ByteSlice)
         case stream(StreamedResponse)
     }
 
@@ -27,21 +31,43 @@ final class ResponseWriter {
         case whole(RangeResponse)
     }
 
+    /// A range that a job reads in the state that the keyspace has when the job starts.
+    private struct RangeJob {
+        let request: RangeRequest
+        let latest: LatestKeyspace
+
+        /// Whether it has few keys, but evicted or large values.
+        let isShort: Bool
+
+        /// Whether the result may be a page, for which there must be room in the budget.
+        var allowsPage = true
+    }
+
     private let calls: ActiveCalls
     private var paused = SlotMap<Paused>()
 
-    /// The charges for responses that have been encoded whole.
+    /// The charges for the memory that responses keep while they wait for their clients.
     private var leases = SlotMap<BudgetLease>()
 
     init(_ calls: ActiveCalls) { self.calls = calls }
 
-    /// Replies with a range: at once if it is small, otherwise piece by piece.
-    func reply(_ call: Call, range response: RangeResponse) {
+    /// Replies with a range that the shard has read: at once if it is small, otherwise piece by piece.
+    func reply(
+        _ call: Call,
+        range response: RangeResponse,
+        to request: RangeRequest,
+        in machine: KeyspaceMachine
+    ) {
         let length = response.encodedLength
         guard length > Limits.streamBacklogBytes else { return calls.reply(call, response) }
         if let status = Self.sizeError(length) { return calls.fail(call, status) }
         if call.isDirect { return calls.reply(call, response) }
-        begin(call, LargeResponse(response))
+        // The cache may evict the values while the response waits.
+        if machine.inspect({ $0.valueLayout == nil }) || holdSpare(length, for: call) {
+            return begin(call, LargeResponse(response))
+        }
+        let latest = latest(machine, isWhole: false, isShort: true)
+        run(call, RangeJob(request: request, latest: latest, isShort: true, allowsPage: false))
     }
 
     /// Replies with a message that is rarely large; if it is, a worker encodes it.
@@ -57,7 +83,7 @@ final class ResponseWriter {
         calls.offload(call, to: .workers, as: .continuation) {
             .success(SplicedMessage(response))
         } then: { [unowned self] in
-            begin(call, encoded: $0)
+            begin(call, LargeResponse($0))
         }
     }
 
@@ -73,7 +99,7 @@ final class ResponseWriter {
             case .failure(let status): return calls.fail(call, status)
             }
         }
-        reply(call, on: .workers, make)
+        reply(call, on: .workers, make) { true }
     }
 
     /// Replies with what `read` finds: on the shard, unless it `isSlow` or needs an evicted value.
@@ -88,19 +114,24 @@ final class ResponseWriter {
         } catch {
             guard error == .value(.evicted) else { return calls.fail(call, error) }
         }
-        let keyspace = readable(machine, isWhole: true, isShort: !isSlow)
-        reply(call, on: JobPool(reading: keyspace)) {
-            Self.attempt { () throws(KeyspaceError) in try read(keyspace) }
+        let latest = latest(machine, isWhole: true, isShort: !isSlow)
+        reply(call, on: JobPool(reading: latest.keyspace)) {
+            Self.attempt { () throws(KeyspaceError) in try read(latest.keyspace) }
+        } if: { [unowned self] in
+            mayStillRead(call)
         }
     }
 
     private func reply<Response: WireMessage>(
         _ call: Call,
         on pool: JobPool,
-        _ make: @escaping @Sendable () -> Result<Response, GRPCStatus>
+        _ make: @escaping @Sendable () -> Result<Response, GRPCStatus>,
+        if isAllowed: @escaping () -> Bool
     ) {
         if call.isDirect {
-            return calls.offload(call, to: pool, make) { [unowned self] in reply(call, $0) }
+            return calls.offload(call, to: pool, make) { [unowned self] in
+                if isAllowed() { reply(call, $0) }
+            }
         }
         let limit = encodedBytesMax(call)
         calls.offload(call, to: pool) {
@@ -111,7 +142,7 @@ final class ResponseWriter {
                 return .success(SplicedMessage(response))
             }
         } then: { [unowned self] in
-            begin(call, encoded: $0)
+            if isAllowed() { begin(call, LargeResponse($0)) }
         }
     }
 
@@ -123,18 +154,47 @@ final class ResponseWriter {
         isShort: Bool
     ) {
         let isWholeRange = call.isDirect && !request.rangeEnd.isEmpty
-        let keyspace = readable(machine, isWhole: isWholeRange, isShort: isShort)
-        let header = calls.header(call, revision: keyspace.revision.number)
-        calls.offload(call, to: JobPool(reading: keyspace)) {
-            Self.read(request, in: keyspace, header, isWhole: call.isDirect, isShort: isShort)
+        let latest = latest(machine, isWhole: isWholeRange, isShort: isShort)
+        run(call, RangeJob(request: request, latest: latest, isShort: isShort))
+    }
+
+    private func run(_ call: Call, _ job: RangeJob, as standing: JobAdmission = .fresh) {
+        let header = calls.header(call, revision: 0)
+        calls.offload(call, to: JobPool(reading: job.latest.keyspace), as: standing) {
+            Self.read(job, of: call, header)
         } then: { [unowned self] result in
+            guard mayStillRead(call) else { return }
             switch result {
-            case .whole(let response): reply(call, range: response)
-            case .page(let encoded): begin(call, encoded: SplicedMessage(encoded: encoded))
+            case .whole(let response):
+                if let status = Self.sizeError(response.encodedLength) {
+                    return calls.fail(call, status)
+                }
+                calls.reply(call, response)
+            case .page(let encoded) where holdSpare(encoded.count, for: call):
+                begin(call, LargeResponse(SplicedMessage(encoded: encoded)))
+            case .page:
+                var job = job
+                job.allowsPage = false
+                run(call, job, as: .continuation)
             case .long(let range):
+                guard hold(range.heldBytes, for: call) else { return }
                 calls.sendHeaders(call)
-                if calls.sendBody(call, range.opening(), beginsMessage: true) { pump(call, range) }
+                if calls.sendBody(call, range.opening(), beginsMessage: true) {
+                    pump(call, range, job.latest)
+                }
             }
+        }
+    }
+
+    /// Fails a call that has lost its access, because its job may have seen what was written after that.
+    private func mayStillRead(_ call: Call) -> Bool {
+        guard calls.reauthorize(call) else { return false }
+        do throws(KeyspaceError) {
+            try calls.require(.read, call)
+            return true
+        } catch {
+            calls.fail(call, error)
+            return false
         }
     }
 
@@ -153,7 +213,8 @@ final class ResponseWriter {
     func resume(_ call: Call) {
         switch paused.remove(call.id) {
         case .large(let response): pump(call, response)
-        case .longRange(let range): pump(call, range)
+        case .longRange(let range, let latest): pump(call, range, latest)
+        case .closing(let fields): close(call, with: fields)
         case .stream(let response): pump(call, response)
         case nil: return
         }
@@ -164,9 +225,9 @@ final class ResponseWriter {
         leases.remove(call.id)
     }
 
-    /// Returns a copy for another thread; a response that is built whole may load only so much.
-    func readable(_ machine: KeyspaceMachine, isWhole: Bool, isShort: Bool) -> Keyspace {
-        machine.readable(
+    /// Returns the keyspace for another thread; a response that is built whole may load only so much.
+    func latest(_ machine: KeyspaceMachine, isWhole: Bool, isShort: Bool) -> LatestKeyspace {
+        machine.latest(
             bytesMax: isWhole ? machine.responseMemory.loadedBytesMax : nil,
             admits: isShort || machine.inspect { $0.byteCount } <= Limits.cachedScanBytesMax
         )
@@ -191,9 +252,9 @@ final class ResponseWriter {
         return calls.context.budgets.heldResponses.limit / 2
     }
 
-    /// Charges a tenant for the encoded bytes that its call keeps, or ends the call and returns false.
+    /// Charges the bytes that a call keeps, or ends the call and returns false.
     private func hold(_ byteCount: Int, for call: Call) -> Bool {
-        guard case .tenant = call.holder, calls.isActive(call) else { return true }
+        guard byteCount > 0, calls.isActive(call) else { return true }
         leases.remove(call.id)
         let lease = calls.context.budgets.heldResponses.lease(byteCount, for: call.holder)
         if let lease {
@@ -204,8 +265,22 @@ final class ResponseWriter {
         return lease != nil
     }
 
-    private func begin(_ call: Call, encoded: SplicedMessage) {
-        if hold(encoded.count, for: call) { begin(call, LargeResponse(encoded)) }
+    /// Charges bytes that could also be read piece by piece; false if that leaves too little for others.
+    private func holdSpare(_ byteCount: Int, for call: Call) -> Bool {
+        guard let lease = calls.context.budgets.spareLease(byteCount, for: call.holder) else {
+            return false
+        }
+        if calls.isActive(call) { leases.insert(lease, for: call.id) }
+        return true
+    }
+
+    /// Whether a response that has to wait needs no further charge.
+    private func isPaidFor(_ response: LargeResponse, _ call: Call) -> Bool {
+        if leases.contains(call.id) { return true }
+        if case .tenant = call.holder { return false }
+        // These reserve the memory of a large response before they run, and may exceed this budget.
+        return [.txn, .put, .deleteRange].contains(call.method)
+            && response.heldBytes > Limits.streamBacklogBytes
     }
 
     private func pause(_ call: Call, _ response: Paused) {
@@ -226,6 +301,7 @@ final class ResponseWriter {
             }
             guard calls.sendBody(call, piece) else { return }
         }
+        guard isPaidFor(response, call) || hold(response.heldBytes, for: call) else { return }
         pause(call, .large(response))
     }
 
@@ -246,67 +322,87 @@ final class ResponseWriter {
     }
 
     private static func read(
-        _ request: RangeRequest,
-        in keyspace: Keyspace,
-        _ header: ResponseHeader,
-        isWhole: Bool,
-        isShort: Bool
+        _ job: RangeJob,
+        of call: Call,
+        _ header: ResponseHeader
     ) -> Result<RangeResult, GRPCStatus> {
+        let (request, keyspace) = (job.request, job.latest.keyspace)
+        var header = header
+        header.revision = keyspace.revision.number
         do throws(KeyspaceError) {
-            if isWhole {
+            if keyspace.access.isEnabled { try keyspace.authorize(request, by: call.login) }
+            if call.isDirect {
                 var response = try keyspace.range(shortened(request, in: keyspace))
                 response.header = header
                 return .success(.whole(response))
             }
             // Evicted values are measured first, because reading them takes memory.
             let isResident = keyspace.evictedByteCount == 0
-            if isResident, var page = try keyspace.range(request, stepsMax: Limits.keysOfPageMax) {
+            if job.allowsPage, isResident,
+                var page = try keyspace.range(request, stepsMax: Limits.keysOfPageMax)
+            {
                 page.header = header
                 if page.encodedLength <= Limits.pageBytesMax {
                     return .success(.page(page.encoded))
                 }
             }
             var range = try LongRange(request, in: keyspace, header)
-            if !isResident,
-                range.encodedLength <= (isShort ? Limits.streamBacklogBytes : Limits.pageBytesMax)
-            {
+            let wholeBytesMax = job.isShort ? Limits.streamBacklogBytes : Limits.pageBytesMax
+            if job.allowsPage, !isResident, range.encodedLength <= wholeBytesMax {
                 let response = try range.whole()
-                return .success(isShort ? .whole(response) : .page(response.encoded))
+                return .success(job.isShort ? .whole(response) : .page(response.encoded))
             }
             if let status = sizeError(range.encodedLength) { return .failure(status) }
+            range.detach()
             return .success(.long(range))
         } catch {
             return .failure(ErrorMapping.status(of: error))
         }
     }
 
-    private func pump(_ call: Call, _ range: LongRange) {
-        guard calls.isWritable(call) else { return pause(call, .longRange(range)) }
-        calls.offload(call, to: range.pool, as: .continuation) {
+    /// Whether the client is ready for more; if not, the response waits for it.
+    private func proceeds(_ call: Call, with response: Paused) -> Bool {
+        if calls.isWritable(call) { return true }
+        pause(call, response)
+        return false
+    }
+
+    private func pump(_ call: Call, _ range: LongRange, _ latest: LatestKeyspace) {
+        let isReady = { [unowned self] in proceeds(call, with: .longRange(range, latest)) }
+        guard isReady() else { return }
+        calls.offload(call, to: JobPool(reading: latest.keyspace), as: .continuation, if: isReady) {
             var rest = range
             let piece = Self.attempt { () throws(KeyspaceError) in
-                try rest.piece(bytes: Limits.workerPieceBytes)
+                try rest.piece(bytes: Limits.workerPieceBytes, of: latest.keyspace)
             }
             return piece.map { (rest: rest, piece: $0) }
         } then: { [unowned self] result in
             // Other calls may have taken the room meanwhile; the piece is then made again.
-            guard calls.isWritable(call) else { return pause(call, .longRange(range)) }
-            guard calls.sendBody(call, result.piece.bytes) else { return }
-            guard result.piece.isLast else { return pump(call, result.rest) }
+            guard isReady(), calls.sendBody(call, result.piece.bytes) else { return }
+            guard result.piece.isLast else { return pump(call, result.rest, latest) }
             // One large value can fill the stream's queue, so the last fields wait for the client too.
-            pump(call, LargeResponse(SplicedMessage(encoded: result.rest.closing())))
+            close(call, with: result.rest.closing())
+        }
+    }
+
+    private func close(_ call: Call, with fields: ByteSlice) {
+        if proceeds(call, with: .closing(fields)), calls.sendBody(call, fields) {
+            calls.end(call, .ok)
         }
     }
 
     private func refill(_ call: Call, _ response: StreamedResponse, as standing: JobAdmission) {
-        calls.offload(call, to: response.pool, as: standing) {
+        leases.remove(call.id)
+        let isReady = { [unowned self] in proceeds(call, with: .stream(response)) }
+        calls.offload(call, to: response.pool, as: standing, if: isReady) {
             var response = response
             return Self.attempt { () throws(KeyspaceError) in
                 try response.refill(isFramed: !call.isDirect) ? response : nil
             }
-        } then: { [unowned self] (response: StreamedResponse?) in
-            guard let response else { return calls.end(call, .ok) }
-            if hold(response.batchBytes, for: call) { pump(call, response) }
+        } then: { [unowned self] (refilled: StreamedResponse?) in
+            guard let refilled else { return calls.end(call, .ok) }
+            // Like a piece of a range, the batch is made again rather than kept.
+            if isReady() { pump(call, refilled) }
         }
     }
 
@@ -319,6 +415,6 @@ final class ResponseWriter {
             case nil: return refill(call, response, as: .continuation)
             }
         }
-        pause(call, .stream(response))
+        if hold(response.heldBytes, for: call) { pause(call, .stream(response)) }
     }
 }

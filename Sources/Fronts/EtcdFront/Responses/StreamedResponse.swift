@@ -15,29 +15,46 @@ struct StreamedResponse: Sendable {
         case value(any WireMessage)
     }
 
-    let pool: JobPool
     private var source: Source
     private var ready: ArraySlice<Message> = []
 
-    /// The size of the latest batch.
-    private(set) var batchBytes = 0
-
     private enum Source: Sendable {
         case snapshot(SnapshotStream)
-        case range(RangeStream)
+
+        /// The stream keeps a copy of its own unless it follows the latest one.
+        case range(RangeStream, LatestKeyspace?)
     }
 
-    init(snapshotOf keyspace: Keyspace) {
-        source = .snapshot(SnapshotStream(keyspace))
-        pool = JobPool(reading: keyspace)
+    init(snapshotOf keyspace: Keyspace) { source = .snapshot(SnapshotStream(keyspace)) }
+
+    init(_ range: RangeStream, following latest: LatestKeyspace? = nil) {
+        var range = range
+        if latest != nil { range.cursor.detach() }
+        source = .range(range, latest)
     }
 
-    init(_ range: RangeStream) {
-        source = .range(range)
-        pool = range.pool
+    var pool: JobPool {
+        switch source {
+        case .snapshot(let stream): JobPool(reading: stream.keyspace)
+        case .range(_, let latest): latest.map { JobPool(reading: $0.keyspace) } ?? .workers
+        }
     }
 
-    mutating func takeReady() -> Message? { ready.popFirst() }
+    /// The size of the messages that have not been taken.
+    var heldBytes: Int {
+        ready.reduce(0) { sum, message in
+            switch message {
+            case .framed(let bytes): sum + bytes.count
+            case .value(let value): sum + value.encodedLength
+            }
+        }
+    }
+
+    mutating func takeReady() -> Message? {
+        // A slice keeps the elements that it has dropped.
+        defer { if ready.isEmpty { ready = [] } }
+        return ready.popFirst()
+    }
 
     /// Makes the next batch; false at the end.
     mutating func refill(isFramed: Bool) throws(KeyspaceError) -> Bool {
@@ -46,17 +63,13 @@ struct StreamedResponse: Sendable {
         case .snapshot(var stream):
             batch = try stream.batch()
             source = .snapshot(stream)
-        case .range(var stream):
+        case .range(var stream, let latest):
+            if let latest { stream.cursor.attach(to: latest.keyspace) }
             batch = try stream.batch()
-            source = .range(stream)
+            if latest != nil { stream.cursor.detach() }
+            source = .range(stream, latest)
         }
         ready = batch.map { isFramed ? .framed(Self.framed($0)) : .value($0) }[...]
-        batchBytes = ready.reduce(0) { sum, message in
-            switch message {
-            case .framed(let bytes): sum + bytes.count
-            case .value(let value): sum + value.encodedLength
-            }
-        }
         return !ready.isEmpty
     }
 
@@ -72,7 +85,7 @@ struct StreamedResponse: Sendable {
 
 /// The answers of `Snapshot`: the keyspace's file in blocks, its digest last.
 struct SnapshotStream: Sendable {
-    private let keyspace: Keyspace
+    fileprivate let keyspace: Keyspace
     private var file: KeyspaceFileWriter?
 
     init(_ keyspace: Keyspace) { self.keyspace = keyspace }
@@ -99,8 +112,7 @@ struct SnapshotStream: Sendable {
 
 /// The answers of `RangeStream`: pages that grow, and in the last one what is said of all.
 struct RangeStream: Sendable {
-    let pool: JobPool
-    private var cursor: RangeCursor
+    fileprivate var cursor: RangeCursor
     private let header: ResponseHeader
     private var given: Int64 = 0
     private var keys = Limits.streamedKeysAtFirst
@@ -115,7 +127,6 @@ struct RangeStream: Sendable {
         request.sortTarget = .key
         cursor = try RangeCursor(request, in: keyspace)
         self.header = header
-        pool = JobPool(reading: keyspace)
     }
 
     mutating func batch() throws(KeyspaceError) -> [any WireMessage] {

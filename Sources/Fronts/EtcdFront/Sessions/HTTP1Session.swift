@@ -232,7 +232,7 @@ public final class HTTP1Session {
     private func call(_ method: EtcdMethod, _ request: HTTP1Request, _ channel: any HTTP1Channel) {
         defer { body = [] }
         let limits = context.settings.limits
-        let response = GatewayResponse(to: request, method, on: channel)
+        let response = GatewayResponse(to: request, method, on: channel, budgets: context.budgets)
         stream = StreamID(stream.rawValue &+ 1)
         state = .calling(response, nil)
         writtenBytes = 0

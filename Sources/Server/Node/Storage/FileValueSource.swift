@@ -17,12 +17,13 @@ final class FileValueSource: ValueSource {
         of group: GroupID,
         root: String,
         shard: ShardID,
-        cipher: DataCipher?
+        cipher: DataCipher?,
+        blocks: BlockCache
     ) {
         self.group = group
         self.files = files
         let disk = shard.groupsDisk(on: SystemDisk(root: root), cipher: cipher)
-        reader = Mutex(ValueReader(on: disk, in: shard.groupsFolder))
+        reader = Mutex(ValueReader(on: disk, in: shard.groupsFolder, blocks: blocks))
     }
 
     func value(of handle: ValueHandle) throws(ValueError) -> ByteSlice {

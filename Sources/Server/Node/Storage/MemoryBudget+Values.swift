@@ -11,11 +11,15 @@ extension MemoryBudget {
         settings.responseBytesMax = min(settings.responseBytesMax, limit.bytes / 16)
         // A keyspace that would fit in memory can be returned whole.
         settings.reservedBytesMax = min(settings.reservedBytesMax, keyBytes)
+        settings.sortedBytesMax = min(settings.sortedBytesMax, limit.bytes / 32)
         settings.filesFromBytes = min(settings.filesFromBytes, valueCacheBytes / 4)
         settings.unflushedBytesMin = min(settings.unflushedBytesMin, valueCacheBytes / 8)
         settings.inlineBytesMax = min(settings.inlineBytesMax, valueCacheBytes / 512)
         return settings
     }
+
+    /// The decoded blocks of value files that the node's readers keep.
+    var valueBlockBytes: Int { min(limit.bytes / 32, 32 << 20) }
 
     var valueFileSettings: ValueFileSettings {
         var settings = ValueFileSettings()

@@ -1,0 +1,37 @@
+internal import MartletBytes
+internal import MartletModel
+internal import Synchronization
+
+/// The blocks that readers have decoded lately; any number of readers may share one, on any threads.
+public final class BlockCache: Sendable {
+    /// A reader finds only its own blocks, so a new one always sees what is on the disk.
+    struct Key: Hashable {
+        let reader: Int
+        let group: GroupID
+        let file: UInt64
+        let offset: Int
+        let checksum: UInt32
+    }
+
+    private let bytesMax: Int
+    private let blocks: Mutex<LRUTable<Key, [Block.Value]>>
+    private let lastReader = Atomic(0)
+
+    /// It has at least the room that one reader needs.
+    public init(bytesMax: Int = 0) {
+        let bytesMax = max(bytesMax, Limits.readerBytesMax)
+        let countMax = bytesMax / Limits.readerBytesMax * Limits.readerBlocksMax
+        self.bytesMax = bytesMax
+        blocks = Mutex(LRUTable(countMax: countMax, costMax: bytesMax))
+    }
+
+    func addReader() -> Int { lastReader.add(1, ordering: .relaxed).newValue }
+
+    func values(of key: Key) -> [Block.Value]? { blocks.withLock { $0.use(key) } }
+
+    func insert(_ values: [Block.Value], for key: Key) {
+        // A block above the limit is kept alone, as the small values in it would each read it again.
+        let cost = min(values.reduce(0) { $0 + $1.bytes.count }, bytesMax)
+        blocks.withLock { $0.insert(values, for: key, cost: cost) }
+    }
+}
