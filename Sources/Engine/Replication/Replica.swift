@@ -34,6 +34,7 @@ public final class Replica {
 
     let traits: MachineTraits
     let bulkMachine: (any BulkStateMachine)?
+    let sizingMachine: (any LogSizingStateMachine)?
     var isTouched = false
     var time = GroupTimeKeeper()
     var slept: SleptTime?
@@ -71,6 +72,7 @@ public final class Replica {
         self.raft = raft
         traits = machine.traits
         bulkMachine = machine as? any BulkStateMachine
+        sizingMachine = machine as? any LogSizingStateMachine
         proposals = ProposalTracker(firstSequence: boots << 40)
         reads = ReadQueue(firstNumber: boots << 40)
         reportedLeadership = Leadership(raft)

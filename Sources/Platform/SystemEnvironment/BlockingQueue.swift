@@ -50,24 +50,11 @@ final class BlockingQueue<Element: Sendable>: @unchecked Sendable {
         pthread_cond_broadcast(condition)
     }
 
-    /// What waits, all at once; waits for the first, and is nil once closed and empty.
-    func takeAll() -> [Element]? {
-        waiting { elements in
-            defer { elements.removeAll(keepingCapacity: true) }
-            return Array(elements)
-        }
-    }
-
     /// The first that waits; waits for it, and is nil once closed and empty.
-    func takeFirst() -> Element? { waiting { $0.removeFirst() } }
-
-    private func waiting<Taken>(_ take: (inout Deque<Element>) -> Taken) -> Taken? {
+    func takeFirst() -> Element? {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
-        while elements.isEmpty {
-            if isClosed { return nil }
-            pthread_cond_wait(condition, mutex)
-        }
-        return take(&elements)
+        while elements.isEmpty, !isClosed { pthread_cond_wait(condition, mutex) }
+        return elements.popFirst()
     }
 }

@@ -22,11 +22,7 @@ public final class IOThread<State>: Sendable {
         thread = Mutex(
             SystemThread(name, isQuick ? .prompt : .normal) {
                 var state = makeState()
-                while var batch = queue.takeAll() {
-                    // What a job holds goes with it, not with the last of its batch.
-                    batch.reverse()
-                    while let job = batch.popLast() { job(&state) }
-                }
+                while let job = queue.takeFirst() { job(&state) }
             }
         )
     }

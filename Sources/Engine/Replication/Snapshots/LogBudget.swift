@@ -67,8 +67,8 @@ struct LogBudget {
     }
 
     private func trimTail(of replica: Replica) {
-        let machine = replica.machine as? any LogSizingStateMachine
-        replica.raft.compactLog(keeping: machine?.tailBytes(given: tailShare) ?? tailShare)
+        let tailBytes = replica.sizingMachine?.tailBytes(given: tailShare)
+        replica.raft.compactLog(keeping: tailBytes ?? tailShare)
     }
 
     /// An upper bound, which includes the entries that are being saved or are not applied yet.
@@ -80,8 +80,7 @@ struct LogBudget {
     static func excess(_ bytes: Int, in replica: Replica) -> Int {
         guard bytes > 0 else { return 0 }
         let last = replica.snapshots.lastBytes
-        let machine = replica.machine as? any LogSizingStateMachine
-        let rewritten = machine?.rewrittenBytes(afterSnapshotOf: last) ?? last
+        let rewritten = replica.sizingMachine?.rewrittenBytes(afterSnapshotOf: last) ?? last
         return bytes - rewritten / ReplicationLimits.snapshotStateShare
     }
 }

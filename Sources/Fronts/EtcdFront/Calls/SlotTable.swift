@@ -45,7 +45,7 @@ struct SlotTable<Value> {
     ///
     /// Assigning neither inserts nor removes.
     subscript(id: SlotID) -> Value? {
-        @inline(__always) _read { yield values[id] }
+        @inline(__always) get { values[id] }
         @inline(__always) _modify { yield &values[id] }
     }
 
@@ -97,9 +97,8 @@ struct SlotMap<Value> {
     ///
     /// Assigning neither inserts nor removes.
     subscript(id: SlotID) -> Value? {
-        @inline(__always) _read {
-            if contains(id) { yield values[id.index] } else { yield nil }
-        }
+        // A `_read` accessor would allocate its coroutine's frame.
+        @inline(__always) get { contains(id) ? values[id.index] : nil }
         @inline(__always) _modify {
             if contains(id) {
                 yield &values[id.index]
