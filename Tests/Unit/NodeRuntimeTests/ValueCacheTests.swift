@@ -117,6 +117,19 @@ import Testing
         #expect(keyspaceCount > 16 || tail >= settings.unflushedBytesMin)
     }
 
+    @Test func aTailThatSnapshotsLeaveOutOfTheFilesStillCounts() throws {
+        let cluster = try ValueCluster(flushBytesMin: 1 << 20) {
+            ($0.values.cacheBytes, $0.values.unflushedBytesMin) = (8_000, 1 << 20)
+        }
+        let node = cluster.leader
+        for _ in 0..<10 {
+            cluster.fill(keys: 2)
+            node.node.home.engine.snapshots.request(node.replica)
+            cluster.pass(ticks: 2)
+        }
+        #expect(node.usage.unflushedBytes == 20_000)
+    }
+
     @Test func writesWaitForASlowFlush() throws {
         let cluster = try ValueCluster { $0.values.excessBytesMax = 2_000 }
         cluster.fill()

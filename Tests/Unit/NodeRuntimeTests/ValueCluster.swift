@@ -21,7 +21,11 @@ final class ValueCluster {
     private let root = NSTemporaryDirectory() + "martlet-values-\(UUID())"
     private var lastRequest: UInt64 = 0
 
-    init(nodes count: UInt64 = 1, _ configure: (inout ShardSettings) -> Void = { _ in }) throws {
+    init(
+        nodes count: UInt64 = 1,
+        flushBytesMin: Int = 1,
+        _ configure: (inout ShardSettings) -> Void = { _ in }
+    ) throws {
         var settings = ShardSettings()
         settings.scrubBytesPerSecond = 0
         settings.values.filesFromBytes = 4 * Self.valueBytes
@@ -32,7 +36,13 @@ final class ValueCluster {
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
         let ids = (1...count).map { NodeID($0) }
         for id in ids {
-            let member = try ValueNode(id, of: ids, settings: settings, root: root)
+            let member = try ValueNode(
+                id,
+                of: ids,
+                settings: settings,
+                root: root,
+                flushBytesMin: flushBytesMin
+            )
             member.node.send = { [unowned self] frame, target in
                 nodes[Int(target.number) - 1].node.runtime.receive(frame.joined, from: id)
             }
@@ -146,7 +156,13 @@ final class ValueNode {
     private let thread: SnapshotThread<SystemDisk>
     private var jobs: [SnapshotJob] = []
 
-    init(_ id: NodeID, of ids: [NodeID], settings: ShardSettings, root: String) throws {
+    init(
+        _ id: NodeID,
+        of ids: [NodeID],
+        settings: ShardSettings,
+        root: String,
+        flushBytesMin: Int
+    ) throws {
         let folder = "n\(id)"
         node = InMemoryNode(
             .inMemory(id, of: ids),
@@ -165,7 +181,7 @@ final class ValueNode {
         machine = try #require(shard.keyspace(.defaultKeyspace))
         replica = try #require(shard.engine.replicas[.defaultKeyspace])
         var files = ValueFileSettings()
-        files.flushBytesMin = 1
+        files.flushBytesMin = flushBytesMin
         let disk = SystemDisk(root: root)
         let store = try SnapshotStore(on: disk, in: folder, settings: JournalSettings())
         thread = SnapshotThread(store, valueFiles: files)

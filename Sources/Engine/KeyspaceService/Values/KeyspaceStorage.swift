@@ -42,7 +42,7 @@ struct KeyspaceStorage {
     private(set) var manifest: ValueManifest
     var retired = RetiredFiles()
 
-    /// About the bytes written since that snapshot, once the keyspace uses files.
+    /// About the bytes that are in no file, once the keyspace uses files.
     var unsavedBytes = 0
 
     /// Whether the next snapshot is needed to free memory.

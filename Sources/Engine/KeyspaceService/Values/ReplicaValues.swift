@@ -17,6 +17,9 @@ final class ReplicaValues {
     /// Whether a command was ever allowed to proceed without a lost value.
     private var keepsLostValues = false
 
+    /// The history and size of the tail that the snapshot in progress may leave out of the files.
+    private var optionalTail: (history: HistoryID, byteCount: Int)?
+
     /// The number of times that the manifest has been replaced.
     private var filesVersion = 0
 
@@ -49,6 +52,7 @@ final class ReplicaValues {
         guard keyspace.valueLayout != nil else { return }
         if !usesFiles { service.cache.add(self, of: replica) }
         address = (replica.id, replica.slot)
+        storage.unsavedBytes = max(storage.unsavedBytes, keyspace.cachedByteCount)
         storage.isShortOfSpace = service.isShortOfSpace
         publish(cachedBytes: keyspace.cachedByteCount)
         service.repairs.didChangeFiles(of: replica.id)
@@ -93,6 +97,9 @@ final class ReplicaValues {
     func beginSave(of keyspace: Keyspace) -> KeyspaceReplica {
         guard let address else { return KeyspaceReplica(keyspace) }
         var replica = storage.beginSave(of: keyspace)
+        let tailBytes = min(storage.unsavedBytes, service.settings.values.unflushedBytesMin)
+        optionalTail =
+            replica.flushesTail ? nil : keyspace.valueLayout.map { ($0.history, tailBytes) }
         replica.keepsLostValues = keepsLostValues
         replica.repairs = service.repairs.requests(for: address.group)
         return replica
@@ -100,6 +107,12 @@ final class ReplicaValues {
 
     func didSave(_ files: ValueManifest) {
         guard let address else { return }
+        // A tail that was too small for a file stays in memory, so a full cache must still know of it.
+        if let (history, byteCount) = optionalTail.take(),
+            files.flushedEnd(of: history) == storage.manifest.flushedEnd(of: history)
+        {
+            storage.unsavedBytes += byteCount
+        }
         storage.didSave(files, at: now)
         filesVersion += 1
         cached.didFlush()
