@@ -55,7 +55,7 @@ public protocol ShardScheduler: AnyObject {
     /// If `afterIO` is true the shard has been busy for a while, and sockets must be polled first.
     func scheduleTurn(afterIO: Bool)
 
-    /// Arranges one call of ``ShardRuntime/timerFired()`` after the delay; at most one is outstanding.
+    /// Arranges one call of ``ShardRuntime/timerFired()`` after the delay; several may be outstanding.
     func startTimer(nanoseconds: UInt64)
 }
 

@@ -23,7 +23,9 @@ final class TurnScheduler {
     /// The duration of the turns since the shard last ran out of work or yielded.
     private var busyNanoseconds: UInt64 = 0
     private(set) var isTurnScheduled = false
-    private var isTimerSet = false
+
+    /// The deadlines of the running timers, latest first.
+    private var timers: [Instant] = []
 
     init(_ scheduler: any ShardScheduler) { self.scheduler = scheduler }
 
@@ -36,14 +38,14 @@ final class TurnScheduler {
         if phase == .idle { schedule(afterIO: false) }
     }
 
-    /// Arranges a turn at `deadline`, unless a timer is running; none runs longer than a batch may wait.
+    /// Arranges a turn at `deadline`, unless a timer ends by then.
     func setTimer(for deadline: Instant, at now: Instant) {
-        guard !isTimerSet else { return }
-        isTimerSet = true
+        if let earliest = timers.last, earliest <= deadline { return }
+        timers.append(deadline)
         scheduler.startTimer(nanoseconds: deadline.number - min(now, deadline).number)
     }
 
-    func timerFired() { isTimerSet = false }
+    func timerFired() { _ = timers.popLast() }
 
     func scheduledTurnStarted() { isTurnScheduled = false }
 

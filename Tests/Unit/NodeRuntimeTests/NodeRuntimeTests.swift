@@ -22,9 +22,10 @@ struct NodeRuntimeTests {
 
     private final class RecordingScheduler: ShardScheduler {
         var requests: [Bool] = []
+        var timers: [UInt64] = []
 
         func scheduleTurn(afterIO: Bool) { requests.append(afterIO) }
-        func startTimer(nanoseconds: UInt64) {}
+        func startTimer(nanoseconds: UInt64) { timers.append(nanoseconds) }
     }
 
     @Test(arguments: shardCounts)
@@ -119,6 +120,19 @@ struct NodeRuntimeTests {
             turns.endTurn(nanoseconds: 300_000, hasWork: true)
         }
         #expect(scheduler.requests == [false, false, true, false])
+    }
+
+    @Test func onlyAnEarlierDeadlineStartsAnotherTimer() {
+        let scheduler = RecordingScheduler()
+        let turns = TurnScheduler(scheduler)
+        for deadline: UInt64 in [40, 50, 10, 10] {
+            turns.setTimer(for: Instant(deadline), at: .zero)
+        }
+        for (now, deadline): (UInt64, UInt64) in [(10, 40), (40, 45)] {
+            turns.timerFired()
+            turns.setTimer(for: Instant(deadline), at: Instant(now))
+        }
+        #expect(scheduler.timers == [40, 10, 5])
     }
 
     @Test func peerConnectionsAreVisibleToFronts() {
