@@ -6,7 +6,7 @@ public struct ReplicationSettings: Sendable {
     public var tickNanoseconds: UInt64 = 50_000_000
     public var raft = RaftSettings()
 
-    /// How long a leader may delay a command to batch it with others.
+    /// How long a leader may delay a command to batch it with others; twice as long in a keyspace.
     ///
     /// Unless it is zero, the driver must honor `ReplicationEngine.deadline`.
     public var batchDelayNanoseconds: UInt64 = 0

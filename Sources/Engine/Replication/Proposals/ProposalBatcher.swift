@@ -3,12 +3,6 @@ internal import MartletRaftCore
 
 /// Applies each leader's `BatchPolicy`, and steps the leaders again whose batches are due.
 final class ProposalBatcher {
-    /// With this much of a partition's records in progress, a round's fixed cost no longer matters.
-    private static let uncommittedRecordBytesMax = 32 << 10
-
-    /// The same for other groups, whose many clients would otherwise each start a round.
-    private static let uncommittedBytesMax = 512 << 10
-
     /// No batch is due before this time; nil if none waits.
     private(set) var deadline: Instant?
 
@@ -27,19 +21,23 @@ final class ProposalBatcher {
             replica.raft.isBatching = true
             return
         }
-        let bytesMax =
-            replica.bulkMachine == nil ? Self.uncommittedBytesMax : Self.uncommittedRecordBytesMax
+        let bounds: BatchPolicy.Bounds = replica.traits.isReadOnFollowers ? .keys : .streams
         // A client that does not wait for commits would look like several.
         let mayWait =
             !replica.proposals.hasUnsyncedWaiters
-            && replica.raft.uncommittedBytes < bytesMax
+            && replica.raft.uncommittedBytes < bounds.uncommittedBytesMax
         let log = BatchPolicy.Log(
             committed: replica.raft.commitIndex,
             written: replica.raft.writtenIndex,
             last: replica.raft.lastIndex
         )
         let delayMax = mayWait ? context.settings.batchDelayNanoseconds : 0
-        let due = replica.batching.deadline(for: log, at: context.now, delayMax: delayMax)
+        let due = replica.batching.deadline(
+            for: log,
+            at: context.now,
+            delayMax: delayMax,
+            within: bounds
+        )
         replica.raft.isBatching = due != nil
         guard let due else { return }
         deadline = min(deadline ?? due, due)
