@@ -21,6 +21,17 @@ public enum OpenMode: Sendable {
     case create
 }
 
+/// What may still be sending bytes of a file, which a hole would zero.
+public enum FileUse: Sendable {
+    case unused
+
+    /// A descriptor from `Disk.lend` is open, or the check has failed.
+    case lent
+
+    /// The bytes cannot be evicted from the page cache, so a socket may hold them.
+    case pinned
+}
+
 /// What the world's disk said no to.
 public enum DiskError: Error, Equatable, Sendable {
     /// No file of that name.
@@ -80,10 +91,8 @@ public protocol Disk: AnyObject {
     /// Call this before verifying the bytes that are to be sent.
     func lend(_ file: FileID) -> SharedFile?
 
-    /// Stops `lend` until `file` is closed, and returns whether holes may be punched in `ranges`.
-    ///
-    /// The result is false while the file is lent, or a socket may still hold those bytes.
-    func recall(_ file: FileID, ranges: [Range<Int>]) -> Bool
+    /// If `ranges` are unused, they stay so until `file` is closed, and may get holes.
+    func recall(_ file: FileID, ranges: [Range<Int>]) -> FileUse
 
     /// All slices, one behind the other, from `offset`.
     func write(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError)
@@ -138,7 +147,7 @@ extension Disk {
 
     public func lend(_ file: FileID) -> SharedFile? { nil }
 
-    public func recall(_ file: FileID, ranges: [Range<Int>]) -> Bool { true }
+    public func recall(_ file: FileID, ranges: [Range<Int>]) -> FileUse { .unused }
 
     /// Where nothing is cached, the two are the same.
     public func append(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {

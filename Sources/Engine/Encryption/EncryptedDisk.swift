@@ -56,7 +56,7 @@ public final class EncryptedDisk<Base: Disk>: Disk {
 
     public func lend(_ file: FileID) -> SharedFile? { files[file] == nil ? base.lend(file) : nil }
 
-    public func recall(_ file: FileID, ranges: [Range<Int>]) -> Bool {
+    public func recall(_ file: FileID, ranges: [Range<Int>]) -> FileUse {
         base.recall(file, ranges: ranges)
     }
 

@@ -57,6 +57,11 @@ public enum Limits {
     /// The released files whose space is freed before flushes have their turn again.
     static let filesReclaimedAtOnce = 4
 
+    /// The rounds, of half a second, after which a file whose pages stay pinned is rewritten.
+    ///
+    /// Linux can keep pages that a consumer has long read, until their CPU next handles a packet.
+    public static let postponementsMax = 20
+
     /// The usual headers and padding between two referenced batches, which only an erasure pass zeroes.
     ///
     /// Doing so at once would read and write a block for each batch.

@@ -1,3 +1,4 @@
+internal import MartletEnvironment
 internal import MartletFiles
 
 /// Keeps holes out of the bytes that are being sent with sendfile(2) (ADR 114).
@@ -15,13 +16,13 @@ enum FileLending {
     }
 
     /// See `Disk.recall`.
-    static func recall(_ file: OpenFile, ranges: [Range<Int>]) throws(FileError) -> Bool {
-        guard try isSupported(on: file) else { return true }
-        guard try file.lock(waits: false) else { return false }
-        guard try file.isCached(anyOf: ranges) else { return true }
+    static func recall(_ file: OpenFile, ranges: [Range<Int>]) throws(FileError) -> FileUse {
+        guard try isSupported(on: file) else { return .unused }
+        guard try file.lock(waits: false) else { return .lent }
+        guard try file.isCached(anyOf: ranges) else { return .unused }
         // A range can begin inside a large folio, which is only evicted whole.
         try file.dropCache()
-        return try !file.isCached(anyOf: ranges)
+        return try file.isCached(anyOf: ranges) ? .pinned : .unused
     }
 
     private static func isSupported(on file: OpenFile) throws(FileError) -> Bool {

@@ -184,9 +184,8 @@ public final class SystemDisk: Disk {
         return (try? FileLending.begin(on: handle)) == true ? share(file) : nil
     }
 
-    public func recall(_ file: FileID, ranges: [Range<Int>]) -> Bool {
-        guard let handle = files[file.number]?.handle else { return false }
-        return (try? FileLending.recall(handle, ranges: ranges)) == true
+    public func recall(_ file: FileID, ranges: [Range<Int>]) -> FileUse {
+        (try? FileLending.recall(handle(file), ranges: ranges)) ?? .lent
     }
 
     private static let sharedCount = Atomic(0)

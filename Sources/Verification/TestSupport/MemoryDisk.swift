@@ -16,6 +16,8 @@ public final class MemoryDisk: Disk {
         public var prefetched: [Range<Int>] = []
         public var readCounts: [Int] = []
 
+        /// Whether a socket holds pages of the file.
+        public var isPinned = false
         fileprivate weak var loan: SharedFile?
     }
 
@@ -79,8 +81,9 @@ public final class MemoryDisk: Disk {
         return loan
     }
 
-    public func recall(_ file: FileID, ranges: [Range<Int>]) -> Bool {
-        open[file.number]?.loan == nil
+    public func recall(_ file: FileID, ranges: [Range<Int>]) -> FileUse {
+        guard let file = open[file.number], file.loan == nil else { return .lent }
+        return file.isPinned ? .pinned : .unused
     }
 
     public func prefetch(_ file: FileID, in range: Range<Int>) {

@@ -82,26 +82,26 @@ def test_holes_wait_for_the_batches_that_a_socket_holds(make_cluster):
     cluster, node = make_node(make_cluster, "plain")
     cluster.start()
     fill_shared_files(cluster, node)
-    before = {path.name: allocated(node, path.name) for path in find_paths(node.data, "records-*")}
+    held, later = 7, 16
 
-    def count_without_holes():
-        return sum(allocated(node, name) > size * 0.9 for name, size in before.items())
+    def copies(offset):
+        return sum(path.read_bytes().count(RECORDS[offset]) for path in find_paths(node.data, "records-*"))
 
+    wait_until(lambda: copies(held) == copies(later) == 2, "both topics' batches to be in released files")
     topic = FetchRequest.FetchTopic
-    wanted = topic(
-        topic="deleted", partitions=[topic.FetchPartition(partition=0, fetch_offset=7, partition_max_bytes=1)]
-    )
-    with RawKafka("127.0.0.1", node.ports["kafka"]) as connection:
+    partition = topic.FetchPartition(partition=0, fetch_offset=held, partition_max_bytes=1)
+    wanted = topic(topic="deleted", partitions=[partition])
+    source = next(path for path in find_paths(node.data, "records-*") if RECORDS[held] in path.read_bytes())
+    with RawKafka("127.0.0.1", node.ports["kafka"]) as connection, source.open("rb") as original:
         connection.send(FetchRequest(version=11, replica_id=-1, topics=[wanted]))
         assert select.select([connection.socket], [], [], 60)[0]
         cluster.cli("topic", "delete", "deleted", "--yes")
-        newest = max(before)
-        wait_until(lambda: allocated(node, newest) < before[newest] * 0.7, "holes in the later files")
+        wait_until(lambda: copies(later) == 1, "holes in a later file")
         # Elsewhere the batch is copied to the socket.
         if run("stat", "--file-system", "--format=%t", node.data).stdout.strip() in ("ef53", "58465342"):
-            assert count_without_holes() == 1
-        assert RECORDS[7] in connection.read_frame()
-    wait_until(lambda: count_without_holes() == 0, "the remaining holes")
+            assert original.read().count(RECORDS[held]) == 2
+        assert RECORDS[held] in connection.read_frame()
+    wait_until(lambda: copies(held) == 1, "the remaining space to be freed")
 
 
 @pytest.mark.long

@@ -73,12 +73,25 @@ import Testing
         var parts = try story.fetch(from: 0).parts
         let (expected, used) = (story.contents(of: parts), story.usedBytes)
         try story.delete(story.groups[0])
-        for _ in 0..<2 { try story.reclaim() }
+        for _ in 0...MartletJournal.Limits.postponementsMax { try story.reclaim() }
         let isIntact = story.contents(of: parts) == expected
-        #expect(isIntact)
+        #expect(isIntact && story.usedBytes == used)
         parts = []
         try story.reclaim()
         #expect(story.usedBytes < used - 150_000)
+    }
+
+    @Test func aFileThatStaysPinnedIsReplaced() throws {
+        try story.releaseJournalFile()
+        let (original, used) = (story.journalFile.bytes, story.usedBytes)
+        story.journalFile.isPinned = true
+        try story.delete(story.groups[1])
+        for _ in 0..<MartletJournal.Limits.postponementsMax { try story.reclaim() }
+        #expect(story.usedBytes == used)
+        try story.reclaim()
+        let isUnchanged = story.journalFile.bytes == original
+        #expect(isUnchanged && story.usedBytes < used - 150_000)
+        try story.fetch(from: 0)
     }
 
     @Test func anErasureReplacesAFileThatIsBeingSent() throws {

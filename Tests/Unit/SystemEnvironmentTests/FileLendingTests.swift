@@ -14,12 +14,11 @@ import Testing
             var loan = disk.lend(read)
             disk.close(read)
             // Other file systems than ext4 and XFS lend nothing.
-            #expect(
-                withExtendedLifetime(loan) { disk.recall(cleaned, ranges: []) } == (loan == nil)
-            )
+            let use = withExtendedLifetime(loan) { disk.recall(cleaned, ranges: []) }
+            #expect(use == (loan == nil ? .unused : .lent))
             loan = nil
             // A process that another test is starting may have the descriptor for a moment.
-            #expect((0..<1_000_000).contains { _ in disk.recall(cleaned, ranges: []) })
+            #expect((0..<1_000_000).contains { _ in disk.recall(cleaned, ranges: []) == .unused })
             #expect(disk.lend(try disk.open("f", .read)) == nil)
         }
     }

@@ -47,10 +47,12 @@ struct ExtentCleaner<Storage: Disk> {
         let body = (copiedBytes == nil ? 0 : Self.headerBytes)..<size
         let gaps = garbage.gaps.filter { $0.overlaps(body) }.map { $0.clamped(to: body) }
         let sent = garbage.mayBeInUse ? gaps.filter { $0.count > Limits.framingBytesMax } : []
-        guard sent.isEmpty || disk.recall(file, ranges: sent) else {
-            // A stalled consumer must not delay an erasure.
-            guard garbage.isUrgent else { return .inUse }
-            return Outcome(isComplete: try rewrite(file, of: size, keeping: garbage))
+        let use = sent.isEmpty ? .unused : disk.recall(file, ranges: sent)
+        guard use == .unused else {
+            // A rewrite frees no space while the file is lent, but an erasure must not wait for that.
+            let mayRewrite = garbage.isUrgent || garbage.isOverdue && use == .pinned
+            if mayRewrite, try rewrite(file, of: size, keeping: garbage) { return .complete }
+            return garbage.isUrgent ? .incomplete : .inUse
         }
         var isComplete = !needsRewrite
         for gap in gaps {

@@ -47,6 +47,9 @@ public final class ExtentLedger: Sendable {
         /// Whether an erasure pass is waiting for the file.
         let isUrgent: Bool
 
+        /// Whether the garbage has been postponed so often that it is time to try a rewrite.
+        let isOverdue: Bool
+
         /// Whether a gap may hold bytes that were referenced, and may still be on their way to a consumer.
         var mayBeInUse = false
 
@@ -81,6 +84,9 @@ public final class ExtentLedger: Sendable {
         var isTrimmed = false
         var isDense = false
         var isCorrupt = false
+
+        /// The calls of `postpone` since the file was last cleaned or overdue.
+        var postponements = 0
 
         /// The claims, including those of removed owners until their space is freed.
         var claims: [Claim] = []
@@ -275,7 +281,13 @@ extension ExtentLedger {
     }
 
     /// Leaves a file's garbage for the next round, so that it does not hold up the other files.
-    func postpone(_ garbage: Garbage) { state.withLock { _ = $0.postponed.insert(garbage.file) } }
+    func postpone(_ garbage: Garbage) {
+        state.withLock { state in
+            state.postponed.insert(garbage.file)
+            let count = state.tracked[garbage.file]?.postponements ?? 0
+            state.tracked[garbage.file]?.postponements = garbage.isOverdue ? 0 : count + 1
+        }
+    }
 
     func didDelete(_ number: UInt64) { state.withLock { $0.tracked[number] = nil } }
 
@@ -283,6 +295,7 @@ extension ExtentLedger {
     func didClean(_ garbage: Garbage, isComplete: Bool) {
         state.withLock { state in
             state.tracked[garbage.file]?.isTrimmed = isComplete
+            state.tracked[garbage.file]?.postponements = 0
             if isComplete, let claims = state.tracked[garbage.file]?.claims {
                 let kept = claims.filter { !garbage.deadOwners.contains($0.owner) }
                 state.tracked[garbage.file]?.claims = kept
@@ -322,7 +335,8 @@ extension ExtentLedger {
         var garbage = Garbage(
             file: number,
             isExact: file.erasure != .none,
-            isUrgent: file.erasure == .requested
+            isUrgent: file.erasure == .requested,
+            isOverdue: file.postponements == Limits.postponementsMax
         )
         var (liveEnd, deadEnd) = (0, file.isTrimmed ? 0 : Int.max)
         for claim in file.claims.sorted(by: { $0.range.lowerBound < $1.range.lowerBound }) {
