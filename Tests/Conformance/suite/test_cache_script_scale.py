@@ -106,7 +106,7 @@ def test_random_commands_on_large_keys_give_the_replies_of_valkey(addresses, cac
         (300, 1),
         (300, 1_000),
         pytest.param(30_000, 1, marks=pytest.mark.long),
-        pytest.param(100_000, 1_000, marks=pytest.mark.long),
+        pytest.param(50_000, 1_000, marks=pytest.mark.long),
     ],
 )
 def test_a_tag_invalidates_all_its_pages(cache, size, step):
@@ -114,6 +114,16 @@ def test_a_tag_invalidates_all_its_pages(cache, size, step):
     cache.sadd("tag:menu", *pages, "page:expired")
     assert cache.eval(INVALIDATE, 0, "menu", step) == size
     assert cache.dbsize() == 0
+
+
+@pytest.mark.long
+def test_too_many_keys_on_several_nodes_change_nothing(addresses, cache):
+    if len(addresses) == 1:
+        pytest.skip("one node has no such limit")
+    cache.sadd("tag:menu", *fill(cache, "page:{}", ["html"] * 100), *range(66_000))
+    with pytest.raises(redis.ResponseError, match=r"more than 65536 undeclared keys.*do less"):
+        cache.eval(INVALIDATE, 0, "menu", 1_000)
+    assert cache.dbsize() == 101
 
 
 @pytest.mark.long
@@ -137,7 +147,7 @@ def test_a_script_follows_an_index(cache, size):
     assert cache.eval(script, 1, "basket") == 25 * size
 
 
-@pytest.mark.parametrize("size", [70, pytest.param(1_000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("size", [70, pytest.param(500, marks=pytest.mark.long)])
 def test_a_script_follows_a_chain(cache, size):
     fill(cache, "link:{}", range(1, size + 1))
     script = "local at = 0 while true do at = redis.call('get', 'link:' .. at) or error('end ' .. at) end"

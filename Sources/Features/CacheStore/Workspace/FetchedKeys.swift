@@ -25,6 +25,8 @@ final class FetchedKeys {
         case copy(ByteSlice)
     }
 
+    /// How many keys the unit may use.
+    let countMax: Int
     private let context: any CoordinatorContext
     private var known: [CacheKey: Knowledge] = [:]
     private(set) var wanted: [CacheKey: Need] = [:]
@@ -40,7 +42,10 @@ final class FetchedKeys {
     private(set) var count = 0
     private var byteCount = 0
 
-    init(in context: any CoordinatorContext) { self.context = context }
+    init(countMax: Int, in context: any CoordinatorContext) {
+        self.countMax = countMax
+        self.context = context
+    }
 
     var heldBytes: Int { largeKeys.values.reduce(byteCount) { $0 + $1.heldBytes } }
 
@@ -60,7 +65,7 @@ final class FetchedKeys {
 
     /// A record that knows nothing, and wants the same keys.
     func withoutKnowledge() -> FetchedKeys {
-        let fresh = FetchedKeys(in: context)
+        let fresh = FetchedKeys(countMax: countMax, in: context)
         for key in wantedKeys { fresh.want(key, wanted[key] ?? .copy) }
         return fresh
     }

@@ -74,7 +74,7 @@ final class Run: ScriptScope {
 
     var isTooLarge: Bool { hasFailedImport || scratch.counters.evicted > 0 }
 
-    var hasTooManyKeys: Bool { max(keys.count, local.count) > Workspace.keysMax }
+    var hasTooManyKeys: Bool { max(keys.count, local.count) > keys.countMax }
 
     func begin(_ operation: Operation) {}
 
@@ -263,7 +263,7 @@ final class Run: ScriptScope {
     /// Records that the key's former value no longer matters.
     private func overwrite(_ key: CacheKey, isDeleted: Bool) {
         local.insert(key)
-        noteWrite(to: key, after: .empty)
+        if isComplete { noteWrite(to: key, after: .empty) }
         if isDeleted {
             // A guess may have left something.
             if !isComplete { scratch.put(nil, at: key, of: tenant, now: now) }

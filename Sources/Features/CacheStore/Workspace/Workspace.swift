@@ -10,8 +10,11 @@ final class Workspace {
     /// What a unit may fetch, and what it may write.
     static let bytesMax = 64 << 20
 
-    /// As many as a transaction can name; it bounds the time for which a step keeps its shard.
-    static let keysMax = 1 << 18
+    /// The keys that a unit may use beside those that it declares.
+    ///
+    /// The last run goes through them all without yielding its shard. A node that is silent for 1.5 s loses
+    /// its partitions, so that has to take much less on a slow machine.
+    static let keysMax = 1 << 16
     private static let runsMax = 1_024
 
     /// The `Store.workBytes` of all runs, after which no further one begins.
@@ -26,7 +29,7 @@ final class Workspace {
         coordinatorLimit: "the command needs too much data from other nodes or from backed keys"
     )
     private static let tooManyKeys = CommandError(
-        coordinatorLimit: "the command uses more than \(keysMax) keys on several nodes"
+        coordinatorLimit: "the script uses more than \(keysMax) undeclared keys on several nodes"
     )
     private static let tooManyRuns = CommandError(
         coordinatorLimit: "the script follows a chain of more than \(runsMax) keys on several nodes"
@@ -73,7 +76,7 @@ final class Workspace {
         self.context = context
         let uses = operations.flatMap { $0.uses(permittedIn: context) }
         locks = Dictionary(uses.map { ($0.key, $0.access) }) { $0.union($1) }
-        keys = FetchedKeys(in: context)
+        keys = FetchedKeys(countMax: Self.keysMax + uses.count, in: context)
         inputs = ScriptRunner.Inputs(seed: seed | 1)
         wantDeclaredKeys(upTo: Self.prefetchedKeysMax)
     }
@@ -133,7 +136,7 @@ final class Workspace {
         }
         guard let writes = try run.writes() else { throw Self.tooLarge }
         (guards, surcharge) = (keys.guards, runner.surcharge)
-        (keys, listings) = (FetchedKeys(in: context), Listings())
+        (keys, listings) = (FetchedKeys(countMax: 0, in: context), Listings())
         heldBytes = writes.reduce(output.count) { $0 + $1.request.byteCount }
         return .writes(writes)
     }
