@@ -43,17 +43,6 @@ struct Entry {
     /// The heap memory that the entry refers to.
     var heapBytes: Int { bytes.heapBytes + (container?.byteCount ?? 0) }
 
-    /// Compares in place, because slicing `key` would retain the bytes.
-    func hasKey(_ other: ByteSlice) -> Bool {
-        guard other.count == Int(keyCount) else { return false }
-        return other.withSpan { theirs in
-            let ours = bytes.span
-            var difference: UInt8 = 0
-            for position in theirs.indices { difference |= ours[position] ^ theirs[position] }
-            return difference == 0
-        }
-    }
-
     func isExpired(at now: Int64) -> Bool { expiresAt != 0 && now > expiresAt }
 
     /// Reuses the allocation unless that would waste much of it.

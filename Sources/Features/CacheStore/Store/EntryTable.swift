@@ -31,7 +31,7 @@ final class EntryTable {
         while case let content = slots[slot], content != 0 {
             if Self.hash(in: content) == key.hash {
                 let position = Int(UInt32(truncatingIfNeeded: content)) - 1
-                if entries[position].hasKey(key.bytes) { return position }
+                if entries[position].key == key.bytes { return position }
             }
             slot = next(slot)
         }
