@@ -672,4 +672,6 @@ def test_the_library_intercepts_every_call_of_the_file_layer(tmp_path):
     others = {"closedir", "fcntl", "fcntl64", "remove", "strerror", "syscall", "uname"}
     others |= {"geteuid", "getpriority", "setpriority", "madvise"}
     others |= {"pthread_self", "pthread_setname_np", "sched_getscheduler"}
+    # A failed look at the page cache postpones holes, exactly as the failed flock before it does.
+    others |= {"mincore", "mmap", "mmap64", "munmap", "sysconf"}
     assert called - symbols("--defined-only", FileFaults(tmp_path).library) - others == set()
