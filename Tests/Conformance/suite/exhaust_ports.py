@@ -96,14 +96,23 @@ def etcd_responses(site, stack):
 
 
 def etcd_pages(site, stack):
-    """Each page is a job for the workers, and is then held until the client reads it."""
+    """Each page is a job for the workers, and is then held until the client reads it.
+
+    Without room, a range is read piece by piece instead, whereas a transaction fails.
+    """
     client = site.hog.etcd()
     for batch in range(5):
         puts = [rpc.PutRequest(key=b"k%d-%d" % (batch, n), value=bytes(1800)) for n in range(100)]
         client.kv.Txn(rpc.TxnRequest(success=[rpc.RequestOp(request_put=put) for put in puts]))
     reader = paused(site, stack, client)
+    page = rpc.RangeRequest(key=b"k", range_end=b"l")
     for _ in range(400):
-        reader.call(RANGE, rpc.RangeRequest(key=b"k", range_end=b"l").SerializeToString(), end=True)
+        reader.call(RANGE, page.SerializeToString(), end=True)
+    wait_until(lambda: reader.sync() or len(reader.answered) == 400, "the pages")
+    assert reader.errors == []
+    read = rpc.TxnRequest(success=[rpc.RequestOp(request_range=page)])
+    for _ in range(20):
+        reader.call("/etcdserverpb.KV/Txn", read.SerializeToString(), end=True)
     assert b"too slow" in wait_until(reader.sync, "a rejection")[0]
 
 
