@@ -245,6 +245,9 @@ extension Limits {
     /// While the response budget is short, a client must read what waits for it within this time.
     static let slowReaderNanoseconds: UInt64 = 5_000_000_000
 
+    /// How often, at most, the copies that paused responses keep are counted.
+    static let pinCountNanoseconds: UInt64 = 50_000_000
+
     /// Worker jobs of one shard that tenants divide; they are enough to keep the workers busy.
     static let sharedJobsMax = 8
 }

@@ -19,9 +19,7 @@ public final class LatestKeyspace: Sendable {
         func advance(to next: Keyspace, _ sources: ValueSourceFactory?) -> Bool {
             // This also keeps the replaced copy from being freed under the lock.
             let old = state.withLock { $0.keyspace }
-            guard let history = old.valueLayout?.history, next.valueLayout?.history == history,
-                next.compactRevision == old.compactRevision, !next.isImporting
-            else { return false }
+            guard old.isContinued(by: next) else { return false }
             state.withLock { $0 = (next, sources) }
             return true
         }
@@ -48,6 +46,14 @@ public final class LatestKeyspace: Sendable {
         let source = sources.makeSource(bytesMax: bytesMax, admits: admits)
         opened.withLock { $0 = (sources.filesVersion, source) }
         return keyspace.reading(from: source)
+    }
+}
+
+extension Keyspace {
+    /// Whether a later state is known to have all the history of this one.
+    public func isContinued(by next: Keyspace) -> Bool {
+        valueLayout != nil && next.valueLayout?.history == valueLayout?.history
+            && next.compactRevision == compactRevision && !next.isImporting
     }
 }
 

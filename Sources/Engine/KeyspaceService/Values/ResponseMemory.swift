@@ -35,6 +35,9 @@ public struct ResponseMemory {
     /// The most that a response may load now; a command does not know which reservation is its own.
     public var loadedBytesMax: Int { service.settings.values.responseBytesMax + reserved.count }
 
+    /// The cached values that the copies of a shard's paused responses may keep, however small the cache is.
+    public var pinnedBytesMax: Int { 2 * max(service.settings.values.cacheBytes, 16 << 20) }
+
     /// Nil while other responses hold too much.
     public func reserve(_ byteCount: Int) -> Reservation? {
         guard let node = service.host?.ledger.responses else { return nil }

@@ -22,6 +22,14 @@ final class ResponseWriter {
         /// The last fields of a long range.
         case closing(ByteSlice)
         case stream(StreamedResponse)
+
+        var copy: (keyspace: Keyspace, isShared: Bool)? {
+            switch self {
+            case .longRange(_, let latest): (latest.keyspace, true)
+            case .stream(let response): response.copy
+            case .large, .closing: nil
+            }
+        }
     }
 
     private enum RangeResult {
@@ -48,6 +56,10 @@ final class ResponseWriter {
 
     /// The charges for the memory that responses keep while they wait for their clients.
     private var leases = SlotMap<BudgetLease>()
+
+    /// The calls that may keep a copy of a keyspace, oldest first, and when these are counted next.
+    private var longCalls: [Call] = []
+    private var nextCount = Instant.zero
 
     init(_ calls: ActiveCalls) { self.calls = calls }
 
@@ -178,6 +190,7 @@ final class ResponseWriter {
                 run(call, job, as: .continuation)
             case .long(let range):
                 guard hold(range.heldBytes, for: call) else { return }
+                limitCopies(adding: call)
                 calls.sendHeaders(call)
                 if calls.sendBody(call, range.opening(), beginsMessage: true) {
                     pump(call, range, job.latest)
@@ -200,8 +213,27 @@ final class ResponseWriter {
 
     /// Sends a stream of messages that workers produce one batch at a time.
     func stream(_ call: Call, _ response: StreamedResponse) {
+        limitCopies(adding: call)
         calls.sendHeaders(call)
         refill(call, response, as: .fresh)
+    }
+
+    /// Ends paused calls whose copies keep too many values; only a new call can add a copy.
+    private func limitCopies(adding new: Call) {
+        defer { longCalls.append(new) }
+        guard calls.context.now >= nextCount else { return }
+        nextCount = calls.context.now + Limits.pinCountNanoseconds
+        longCalls.removeAll { !calls.isActive($0) }
+        var copies = PinnedCopies()
+        for call in longCalls {
+            guard let (keyspace, isShared) = paused[call.id]?.copy else { continue }
+            // A shared copy that still follows its keyspace keeps nothing of its own.
+            let follows =
+                isShared && calls.machine(call)?.inspect { keyspace.isContinued(by: $0) } == true
+            if !follows { copies.add(keyspace, isShared: isShared, of: call) }
+        }
+        guard let limit = calls.machine(new)?.responseMemory.pinnedBytesMax else { return }
+        for call in copies.excess(over: limit) { calls.end(call, ErrorMapping.clientTooSlow) }
     }
 
     /// Whether the call's response is under way, and no longer needs the replica.

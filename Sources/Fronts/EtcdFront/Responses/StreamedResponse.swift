@@ -33,12 +33,15 @@ struct StreamedResponse: Sendable {
         source = .range(range, latest)
     }
 
-    var pool: JobPool {
+    /// The copy that it reads, and whether other calls share that.
+    var copy: (keyspace: Keyspace, isShared: Bool)? {
         switch source {
-        case .snapshot(let stream): JobPool(reading: stream.keyspace)
-        case .range(_, let latest): latest.map { JobPool(reading: $0.keyspace) } ?? .workers
+        case .snapshot(let stream): (stream.keyspace, false)
+        case .range(_, let latest): latest.map { ($0.keyspace, true) }
         }
     }
+
+    var pool: JobPool { copy.map { JobPool(reading: $0.keyspace) } ?? .workers }
 
     /// The size of the messages that have not been taken.
     var heldBytes: Int {
