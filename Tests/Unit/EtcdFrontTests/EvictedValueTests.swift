@@ -80,6 +80,7 @@ import Testing
     @Test(arguments: [EtcdMethod.range, .rangeStream])
     func responsesThatWaitKeepLittle(method: EtcdMethod) throws {
         for number in 0..<500 { node.put(PutRequest(key: ByteSlice("k/0\(number)"))) }
+        node.turn()
         let request = RangeRequest(key: all.key, rangeEnd: "k/116")
         client.becomeUnwritable()
         let streams = (0..<30).map { _ in client.open(method) }
@@ -95,7 +96,8 @@ import Testing
                 : try client.take(stream, as: RangeStreamResponse.self).flatMap {
                     $0.rangeResponse?.kvs ?? []
                 }
-            #expect(Array(keys.dropFirst(500)) == Array(pairs.prefix(16)))
+            let isComplete = keys.dropFirst(500).elementsEqual(pairs.prefix(16))
+            #expect(isComplete, "\(keys.count) keys")
         }
         #expect(budgets.heldResponses.used == 0)
     }
