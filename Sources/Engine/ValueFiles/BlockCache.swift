@@ -29,9 +29,9 @@ public final class BlockCache: Sendable {
 
     func values(of key: Key) -> [Block.Value]? { blocks.withLock { $0.use(key) } }
 
-    func insert(_ values: [Block.Value], for key: Key) {
+    func insert(_ block: [Block.Value], for key: Key) {
         // A block above the limit is kept alone, as the small values in it would each read it again.
-        let cost = min(values.reduce(0) { $0 + $1.bytes.count }, bytesMax)
-        blocks.withLock { $0.insert(values, for: key, cost: cost) }
+        let cost = min(block.reduce(0) { $0 + $1.bytes.count }, bytesMax)
+        blocks.withLock { $0.insert(block, for: key, cost: cost) }
     }
 }

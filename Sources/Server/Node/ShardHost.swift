@@ -71,11 +71,9 @@ final class ShardHost: Sendable {
         backupOptions: BackupJobs.Options,
         isolation: PeerIsolation?
     ) {
-        self.isolation = isolation
+        (self.isolation, self.certificates) = (isolation, certificates)
         (self.configuration, self.founders) = (configuration, founders)
-        self.certificates = certificates
-        storage = recovered.shards.map(\.storage)
-        watermarks = recovered.watermarks
+        (storage, watermarks) = (recovered.shards.map(\.storage), recovered.watermarks)
         valueBlocks = BlockCache(bytesMax: configuration.memory.valueBlockBytes)
         DecompressionGate.shared.allowConcurrent(bytesMax: configuration.memory.batchBytes)
         group = MultiThreadedEventLoopGroup(numberOfThreads: storage.count, metricsDelegate: watch)
