@@ -69,4 +69,9 @@ struct SeededGenerator: RandomNumberGenerator, Sendable {
         let doublings = UInt64(next().trailingZeroBitCount)
         return typical / 2 + next() % max(typical, 1) << min(doublings, 10) / 2
     }
+
+    /// A client's pause, which must leave it time to show progress after the faults have ended.
+    mutating func clientPause(_ typical: UInt64) -> UInt64 {
+        min(heavyTailed(typical), 30_000_000_000)
+    }
 }

@@ -79,7 +79,7 @@ final class CacheClients: SimulationComponent {
     }
 
     private func proceed(_ client: RESPClient) {
-        schedule(after: random.heavyTailed(options.clientPause)) { [self] in
+        schedule(after: random.clientPause(options.clientPause)) { [self] in
             guard !targets.allSatisfy(\.isReadAfterFaults) else { return activeCount -= 1 }
             let index = random.below(targets.count)
             let target = targets[index]

@@ -74,7 +74,7 @@ final class RegistryWorkload: SimulationComponent, SimulatedFeature, NodeObserve
     }
 
     private func continueClient() {
-        schedule(after: random.heavyTailed(options.clientPause)) { [self] in
+        schedule(after: random.clientPause(options.clientPause)) { [self] in
             guard !hasRegisteredAfterFaults || !unread.isEmpty else { return activeClients -= 1 }
             guard let node = cluster.reachableNodes.randomElement(using: &random),
                 let port = ports[node.index]

@@ -224,7 +224,7 @@ final class KeyValueWorkload: SimulationComponent, Workload {
         case .rejected, .notApplied, .unknown: break
         }
         mark(operation.outcome.mark)
-        var pause = client.generator.random.heavyTailed(options.clientPause)
+        var pause = client.generator.random.clientPause(options.clientPause)
         // The front refuses some requests at once, and clients back off instead of spinning.
         if operation.response == nil, operation.returned ?? .max < operation.invoked + 1_000_000 {
             pause = max(pause, 10_000_000)

@@ -55,7 +55,7 @@ final class StreamWorkload: SimulationComponent, Workload {
 
     private func wake(_ number: Int) throws(Violation) {
         guard clientsAreActive else { return }
-        let pause = world.random.heavyTailed(options.streams.clientPause)
+        let pause = world.random.clientPause(options.streams.clientPause)
         // After the faults, a long pause would count against the cluster's time to recover.
         schedule(after: isFaulty ? pause : min(pause, 8 * options.streams.clientPause)) {
             try self.wake(number)
