@@ -11,6 +11,7 @@ struct EtcdConnectionMover: Sendable {
     let shards: [ShardLoop]
     let gate: ConnectionGate
     let placement: ConnectionPlacement
+    let receiveBuffer: ReceiveBuffer
 
     func allowMoves(of session: EtcdSession, on channel: any Channel) {
         session.requestMove = { [weak session, weak channel] target in
@@ -35,7 +36,7 @@ struct EtcdConnectionMover: Sendable {
             channel.close(promise: nil)
             return { try resume(detached, listing, on: $0, of: shard) }
         }
-        _ = channel.move(to: shard.loop, readBytesMax: Listeners.readBytesMax, detach: detach)
+        _ = channel.move(to: shard.loop, readBytesMax: ReceiveBuffer.bytesMax, detach: detach)
     }
 
     private func resume(
@@ -44,6 +45,7 @@ struct EtcdConnectionMover: Sendable {
         on channel: any Channel,
         of shard: ShardLoop
     ) throws {
+        try receiveBuffer.install(on: channel)
         let tracker = try ConnectionTracker(channel, continuing: listing)
         gate.readmit(channel)
         placement.add(to: shard.id)

@@ -30,9 +30,7 @@ struct Listeners: Sendable {
     private let services: NodeServices
     private let xds: XDSServer?
     private let directory: NodeDirectory
-
-    /// The most that is read from a client at once: a typical 64 KiB produce batch with its framing.
-    static let readBytesMax = 128 << 10
+    private let receiveBuffer: ReceiveBuffer
 
     init(
         shards: [ShardLoop],
@@ -40,8 +38,10 @@ struct Listeners: Sendable {
         gates: ConnectionGates,
         services: NodeServices,
         xds: XDSServer?,
-        directory: NodeDirectory
+        directory: NodeDirectory,
+        receiveBufferBytes: Int
     ) {
+        receiveBuffer = ReceiveBuffer(chargedTo: SharedBudget(limit: receiveBufferBytes))
         self.directory = directory
         self.services = services
         self.xds = xds
@@ -91,8 +91,10 @@ struct Listeners: Sendable {
         tls: ServerTLS?
     ) async throws(CLIError) -> [any Channel] {
         let home = shards[ShardID.home.number]
-        let bootstrap = ServerBootstrap.connections(on: home.loop, readBytesMax: Self.readBytesMax)
-        {
+        let bootstrap = ServerBootstrap.connections(
+            on: home.loop,
+            readBytesMax: ReceiveBuffer.bytesMax
+        ) {
             try place($0, on: listener, tls: tls)
         }
         let address = Address(host: listener.host, port: listener.address.port)
@@ -138,7 +140,7 @@ struct Listeners: Sendable {
         if shard !== home, shard.isReady,
             let moved = channel.move(
                 to: shard.loop,
-                readBytesMax: Self.readBytesMax,
+                readBytesMax: ReceiveBuffer.bytesMax,
                 { try accept($0, on: listener, tls: tls, shard: shard.runtime) }
             )
         {
@@ -203,6 +205,21 @@ struct Listeners: Sendable {
         try channel.pipeline.syncOperations.addHandler(handler)
     }
 
+    private func allowMoves(
+        of handler: EtcdPortHandler,
+        on channel: any Channel,
+        through gate: ConnectionGate
+    ) {
+        guard let placement = placements[.etcd] else { return }
+        let mover = EtcdConnectionMover(
+            shards: shards,
+            gate: gate,
+            placement: placement,
+            receiveBuffer: receiveBuffer
+        )
+        handler.prepareSession = { mover.allowMoves(of: $0, on: channel) }
+    }
+
     private func accept(
         _ channel: any Channel,
         on listener: ListenerConfiguration,
@@ -212,6 +229,7 @@ struct Listeners: Sendable {
         let service = listener.service
         let gate = gates.gate(for: service)
         try gate.admit(channel, on: service.rawValue, of: shard)
+        try receiveBuffer.install(on: channel)
         let pipeline = channel.pipeline.syncOperations
         let pacer = shards[shard.shard.id.number].pacer(among: shards)
         let input = PacedInputHandler(pacer, isMultiplexed: service == .etcd || service == .xds)
@@ -226,10 +244,7 @@ struct Listeners: Sendable {
             let handler = EtcdPortHandler(shard.front(EtcdFront.self)) {
                 identifying?.peerCommonName
             }
-            if tls == nil, let placement = placements[.etcd] {
-                let mover = EtcdConnectionMover(shards: shards, gate: gate, placement: placement)
-                handler.prepareSession = { mover.allowMoves(of: $0, on: channel) }
-            }
+            if tls == nil { allowMoves(of: handler, on: channel, through: gate) }
             try pipeline.addHandler(handler)
         case .kafka:
             let kafka = KafkaListener(

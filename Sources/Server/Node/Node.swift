@@ -124,7 +124,8 @@ public final class Node: Sendable {
                 gates: host.gates,
                 services: host.services,
                 xds: host.xds,
-                directory: configuration.makeDirectory()
+                directory: configuration.makeDirectory(),
+                receiveBufferBytes: configuration.memory.receiveBufferBytes
             )
             .open(certificates.listeners)
             if let peer = configuration.peer { try await host.transport?.listen(on: peer) }

@@ -74,6 +74,9 @@ public struct MemoryBudget: Sendable, Equatable {
     /// The part of `kafkaBufferBytes` above which fetches return no records.
     public var kafkaResponseBytes: Int { kafkaBufferBytes / 2 }
 
+    /// The large buffers into which clients' sockets are read.
+    public var receiveBufferBytes: Int { limit.bytes / 16 }
+
     /// The decompressed size above which batches are processed one at a time.
     public var batchBytes: Int { limit.bytes / 32 }
 
