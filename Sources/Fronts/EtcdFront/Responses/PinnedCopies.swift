@@ -43,13 +43,13 @@ struct PinnedCopies {
     func excess(over limit: Int) -> [Call] {
         var (rest, ended) = (copies.filter { $0.byteCount > 0 }, [Call]())
         var total = rest.reduce(0) { $0 + $1.byteCount }
-        var held: [BudgetHolder: Int] = [:]
-        for copy in rest { held[copy.holder, default: 0] += copy.byteCount }
+        var bytesByHolder: [BudgetHolder: Int] = [:]
+        for copy in rest { bytesByHolder[copy.holder, default: 0] += copy.byteCount }
         while total > limit, rest.count > 2 {
-            let amounts = rest.map { held[$0.holder] ?? 0 }
+            let amounts = rest.map { bytesByHolder[$0.holder] ?? 0 }
             let copy = rest.remove(at: amounts.firstIndex(of: amounts.max() ?? 0) ?? 0)
             total -= copy.byteCount
-            held[copy.holder]? -= copy.byteCount
+            bytesByHolder[copy.holder]? -= copy.byteCount
             ended += copy.calls
         }
         return ended
