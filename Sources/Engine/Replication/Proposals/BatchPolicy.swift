@@ -26,7 +26,7 @@ struct BatchPolicy {
         /// For partitions and coordinators; producers batch their records themselves.
         static let streams = Bounds(waitFactor: 1, entriesMax: 24, uncommittedBytesMax: 32 << 10)
 
-        /// For keyspaces and the metadata, whose commands are small and come from many clients (ADR 115).
+        /// For keyspaces and the metadata, whose commands are small and come from many clients (ADR 113).
         static let keys = Bounds(waitFactor: 2, entriesMax: 128, uncommittedBytesMax: 512 << 10)
     }
 
