@@ -7,7 +7,9 @@ struct BlockVerifier {
     /// The blocks from the first that is incomplete or damaged.
     private(set) var unverified: ArraySlice<SegmentIndex.Block>
 
-    /// What has arrived of the first of them. Once that block has failed, nothing is added.
+    /// What has arrived of the first of them.
+    ///
+    /// Once that block has failed, nothing is added.
     private var checksum = CRC32C()
     private var byteCount = 0
 

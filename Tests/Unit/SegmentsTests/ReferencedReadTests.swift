@@ -113,7 +113,9 @@ import Testing
     }
 }
 
-/// Two partitions whose batches alternate in one journal file. Each has three blocks of two large batches,
+/// Two partitions whose batches alternate in one journal file.
+///
+/// Each has three blocks of two large batches,
 /// with a small one between them.
 private final class ReferenceStory {
     let raw = MemoryDisk()

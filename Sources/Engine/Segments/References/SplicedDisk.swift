@@ -176,7 +176,9 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
         return try segment.read(at: offset, count: count)
     }
 
-    /// Only referenced bytes need this. A failure is left for the read to report.
+    /// Only referenced bytes need this.
+    ///
+    /// A failure is left for the read to report.
     public func prefetch(_ file: FileID, in range: Range<Int>) {
         try? segments[file]?.prefetch(range)
     }

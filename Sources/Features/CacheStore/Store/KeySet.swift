@@ -1,4 +1,6 @@
-/// Distinct keys in the order of their insertion. Most scripts use a few, which are searched without hashing.
+/// Distinct keys in the order of their insertion.
+///
+/// Most scripts use a few, which are searched without hashing.
 struct KeySet {
     private static let shortListMax = 8
 
