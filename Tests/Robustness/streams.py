@@ -39,6 +39,9 @@ class StreamsRow(Row):
                     raise RuntimeError(f"{name} does not begin")
             self.strike()
             time.sleep(AFTER_SECONDS)
+            # A workload that went on would take the CPU from the others' final checks.
+            for program in programs.values():
+                program.stop()
             self.found = {name: program.judge() for name, program in programs.items()}
         self.compare_nodes()
         if "bulk" in self.workloads:

@@ -1,7 +1,9 @@
 """Programs that work with a cluster until they are told to stop, and judge what they saw (`saying.py`)."""
 
+import contextlib
 import itertools
 import json
+import os
 import signal
 import subprocess
 import time
@@ -33,9 +35,15 @@ class Program:
     def has_begun(self):
         return bool(self.process.stdout.readline())
 
+    def stop(self):
+        """Ends its workload and starts its final checks, without waiting for them."""
+        with contextlib.suppress(BrokenPipeError):
+            os.write(self.process.stdin.fileno(), b"stop\n")
+
     def judge(self):
         """Tells it to stop; what it has checked, whether that held, and why not."""
-        out, err = self.process.communicate("stop\n", timeout=SECONDS_MAX)
+        self.stop()
+        out, err = self.process.communicate(timeout=SECONDS_MAX)
         ended = "the client ran to its end", self.process.returncode == 0, err[-3000:]
         return [*map(json.loads, out.splitlines()), ended]
 
