@@ -399,9 +399,12 @@ extension KeyspaceMachine {
         if kind == .compact || kind == .expireHistory, !prepareCompaction(command, in: replica) {
             return .awaitingWatches
         }
-        if values.awaitsFlush, KeyspaceCommand.growthBound(of: kind, byteCount: 1) > 0 {
-            service.cache.counters.throttledCommands += 1
-            return .awaitingFlush
+        if service.cache.isOverfull, KeyspaceCommand.growthBound(of: kind, byteCount: 1) > 0 {
+            let byteCount = cacheGrowth(byWriteOf: committed.body.count, in: replica)
+            if values.delaysWrite(adding: byteCount) {
+                service.cache.counters.throttledCommands += 1
+                return .awaitingFlush(byteCount: byteCount)
+            }
         }
         guard !inspect({ $0.isQuick(command, returnsValues: hasWaiter, keysMax: keysMax) }),
             let host = service.host
@@ -478,9 +481,21 @@ extension KeyspaceMachine: FileBackedStateMachine, ErasableStateMachine {
 
     /// Whether this replica should propose `useValueFiles`.
     func needsFiles(_ replica: Replica) -> Bool {
-        guard !values.usesFiles, service.allowsFiles, replica.isLeader,
-            inspect({ $0.indexByteCount }) >= service.settings.values.filesFromBytes
-        else { return false }
+        !values.usesFiles && replica.isLeader
+            && movesToFiles(atSize: inspect { $0.indexByteCount }, replica)
+    }
+
+    /// A write that takes a keyspace to the size for files brings all of its values into the cache.
+    private func cacheGrowth(byWriteOf byteCount: Int, in replica: Replica) -> Int {
+        if values.usesFiles { return byteCount }
+        let size = inspect { $0.indexByteCount } + byteCount
+        return movesToFiles(atSize: size, replica) ? size : 0
+    }
+
+    private func movesToFiles(atSize byteCount: Int, _ replica: Replica) -> Bool {
+        guard byteCount >= service.settings.values.filesFromBytes, service.allowsFiles else {
+            return false
+        }
         // A service's view holds all values of its keyspace anyway.
         return service.plane.cluster.image.keyspace(of: replica.id).map {
             !KeyspaceName.isSystem(TenantName.localName(of: $0.name))

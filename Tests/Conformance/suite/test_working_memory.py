@@ -217,6 +217,27 @@ def test_filling_many_keyspaces(make_cluster):
     check_peak(cluster.nodes[0])
 
 
+@pytest.mark.parametrize("uses_files", [False, True])
+@pytest.mark.parametrize("sizes", [[700_000, 700_000], [1_400_000]], ids=["two", "one"])
+def test_a_few_large_puts_into_each_of_many_keyspaces(make_cluster, sizes, uses_files):
+    """No keyspace has anything to flush when its last put arrives."""
+    cluster = make_cluster(1, flags=[*FLAGS, *OPEN_API])
+    node, count = cluster.nodes[0], 200
+    for number in range(count):
+        AdminAPI(f"http://{node.http}").post("keyspaces", {"name": f"k{number}"})
+    clients = [cluster.etcd(keyspace=f"k{number}") for number in range(count)]
+
+    def fill(client):
+        for index, size in enumerate(sizes):
+            client.put(key(index), (2 * LARGE)[:size])
+
+    for _ in range(1 + uses_files):
+        reset_peak(node)
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(fill, clients))
+    check_peak(node)
+
+
 def expanding_batch(codec):
     """60 records of 1 MB, which compress to little; the key of each replaces the one before."""
     batch = DefaultRecordBatchBuilder(2, codec, False, -1, -1, -1, 1 << 30)

@@ -9,8 +9,8 @@ struct ApplyPause {
         /// A compaction waits for the values that watches need from the history that it discards.
         case awaitingWatches
 
-        /// A write waits for a flush, because too many values are only in memory.
-        case awaitingFlush
+        /// A write of this size waits for a flush, because too many values are only in memory.
+        case awaitingFlush(byteCount: Int)
 
         /// It is being applied to a copy, so any change to the keyspace would be lost.
         case running
@@ -114,7 +114,7 @@ struct ApplyPause {
     /// Whether there is a paused command that is worth another attempt.
     func mayResume(with values: ReplicaValues) -> Bool {
         switch paused?.stage {
-        case .awaitingFlush: !values.awaitsFlush
+        case .awaitingFlush(let byteCount): !values.delaysWrite(adding: byteCount)
         case .running, nil: false
         case .awaitingWatches, .finished: true
         case .failed(let retryAt): service.engine.context.tick >= retryAt

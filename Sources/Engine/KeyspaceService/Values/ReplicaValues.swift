@@ -38,7 +38,7 @@ final class ReplicaValues {
 
     var usesFiles: Bool { address != nil }
 
-    /// Whether writes must wait for a flush.
+    /// Whether writes must wait for this keyspace's flush.
     var awaitsFlush: Bool { isOverfull && !storage.hasSaveFailed }
 
     /// While flushes fail, writes are rejected instead, so that a deletion can still make room.
@@ -46,6 +46,12 @@ final class ReplicaValues {
 
     private var isOverfull: Bool { usesFiles && service.cache.isOverfull(cached.footprint) }
     private var now: Tick { service.engine.context.tick }
+
+    /// Whether a write that adds this much to the cache must wait for a flush.
+    func delaysWrite(adding byteCount: Int) -> Bool {
+        let unflushedBytes = cached.footprint.unflushedBytes + byteCount
+        return awaitsFlush || service.cache.awaitsOtherFlushes(unflushedBytes: unflushedBytes)
+    }
 
     /// Takes up a state that was opened or installed, or has just been given a layout.
     func join(_ keyspace: Keyspace, in replica: Replica) {

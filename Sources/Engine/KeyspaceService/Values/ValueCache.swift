@@ -40,10 +40,21 @@ final class ValueCache {
         }
     }
 
-    /// Whether the writes of a keyspace that has this much must wait for a flush.
+    /// Whether any write may have to wait for a flush.
+    var isOverfull: Bool { unflushedExcess > settings.excessBytesMax }
+
+    /// Whether the writes of a keyspace that has this much must wait for its own flush.
     func isOverfull(_ own: ValueFootprint) -> Bool {
-        own.unflushedBytes >= flushedBytesMin
-            && excess(over: settings.cacheBytes, \.unflushedBytes) > settings.excessBytesMax
+        isOverfull && own.unflushedBytes >= flushedBytesMin
+    }
+
+    /// Whether a write that leaves its keyspace with this much must wait for the flushes of others.
+    ///
+    /// Otherwise one large write to each of many keyspaces would never wait. The limit is half as high
+    /// again, so that a few busy keyspaces, which stop at the lower one, delay no other.
+    func awaitsOtherFlushes(unflushedBytes: Int) -> Bool {
+        unflushedExcess / 3 > settings.excessBytesMax / 2 && unflushedBytes >= flushedBytesMin
+            && members.contains(where: \.values.awaitsFlush)
     }
 
     /// Whether values that were read may enter; fast readers could fill many budgets between two ticks.
@@ -88,6 +99,8 @@ final class ValueCache {
             rest -= byteCount
         }
     }
+
+    private var unflushedExcess: Int { excess(over: settings.cacheBytes, \.unflushedBytes) }
 
     private var flushedBytesMin: Int {
         settings.flushedBytesMin(
