@@ -12,7 +12,7 @@ public struct ValueSettings: Sendable {
     /// The bytes of values that all keyspaces of the node keep in memory.
     public var cacheBytes = 256 << 20
 
-    /// Writes wait for a flush once unflushed values exceed the cache by this much.
+    /// Busy keyspaces wait for a flush once unflushed values exceed the cache by this much.
     public var excessBytesMax = 64 << 20
 
     /// A replica whose apply is paused takes no more commands once this many committed bytes wait.
@@ -24,8 +24,8 @@ public struct ValueSettings: Sendable {
     /// What larger responses may reserve on the node together; the default is the limit of a gRPC message.
     public var reservedBytesMax = Int(Int32.max)
 
-    /// The evicted values that one sort by value keeps in memory.
-    public var sortedBytesMax = 32 << 20
+    /// Lowers the keyspace's own limit on the evicted values that one sort keeps in memory.
+    public var sortedBytesMax = Int.max
 
     /// The delay between a compaction and the snapshot that frees its disk space: 2 seconds.
     public var cleaningDelayTicks = 40
