@@ -15,7 +15,7 @@ extension Channel {
     /// if no descriptor is free.
     public func move(
         to loop: any EventLoop,
-        readBytesMax: Int,
+        receiveBuffer: any RecvByteBufferAllocator,
         detach: () -> @Sendable (any Channel) throws -> Void
     ) -> EventLoopFuture<any Channel>? {
         let duplicate = try? pipeline.syncOperations.withUnsafeTransportIfAvailable(
@@ -24,10 +24,7 @@ extension Channel {
         guard let duplicate, duplicate >= 0 else { return nil }
         let prepare = detach()
         return ClientBootstrap(group: loop)
-            .channelOption(
-                .recvAllocator,
-                value: AdaptiveRecvByteBufferAllocator(upTo: readBytesMax)
-            )
+            .channelOption(.recvAllocator, value: receiveBuffer)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try prepare(channel)
@@ -41,14 +38,16 @@ extension Channel {
     /// The same for a connection that has no state yet.
     public func move(
         to loop: any EventLoop,
-        readBytesMax: Int,
+        receiveBuffer: any RecvByteBufferAllocator,
         _ prepare: @escaping @Sendable (any Channel) throws -> Void
     ) -> EventLoopFuture<any Channel>? {
-        move(to: loop, readBytesMax: readBytesMax, detach: { prepare })
+        move(to: loop, receiveBuffer: receiveBuffer, detach: { prepare })
     }
 }
 
 extension AdaptiveRecvByteBufferAllocator {
     /// Reads as much at a time as has lately arrived, up to `byteCount`.
-    init(upTo byteCount: Int) { self.init(minimum: 64, initial: 2_048, maximum: byteCount) }
+    public init(upTo byteCount: Int) {
+        self.init(minimum: 64, initial: 2_048, maximum: byteCount)
+    }
 }

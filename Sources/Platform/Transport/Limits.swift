@@ -1,3 +1,5 @@
+internal import NIOCore
+
 /// The transport's limits.
 public enum Limits {
     /// Bytes that wait for one peer; beyond it frames are dropped, as Raft repeats what matters.
@@ -17,7 +19,7 @@ public enum Limits {
     static let screenedBytesMax = 8 << 20
 
     /// Bytes read from a peer at once: what stays in a processor's cache until it is copied.
-    static let readBytesMax = 256 << 10
+    static let receiveBuffer = AdaptiveRecvByteBufferAllocator(upTo: 256 << 10)
 
     /// Connections accepted and not yet closed: peers, their predecessors that time out, strangers
     /// who have not said hello.

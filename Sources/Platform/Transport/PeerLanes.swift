@@ -121,7 +121,7 @@ final class LaneDetector: ChannelInboundHandler, RemovableChannelHandler {
     }
 
     private func move(_ channel: any Channel, to lane: Int, of lanes: AcceptedLanes) {
-        _ = channel.move(to: office.loops[lane], readBytesMax: Limits.readBytesMax) {
+        _ = channel.move(to: office.loops[lane], receiveBuffer: Limits.receiveBuffer) {
             [office, held] in
             try $0.pipeline.syncOperations.addHandler(FirstBytes(received: held))
             try office.accept($0, as: (lane, lanes))

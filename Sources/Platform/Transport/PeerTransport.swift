@@ -87,7 +87,7 @@ public final class PeerTransport: Network, Sendable {
     /// Listens and begins to dial; the port that it listens on.
     public func start() async throws -> Int {
         let loop = office.loops[0]
-        let bootstrap = ServerBootstrap.connections(on: loop, readBytesMax: Limits.readBytesMax) {
+        let bootstrap = ServerBootstrap.connections(on: loop, receiveBuffer: Limits.receiveBuffer) {
             try self.office.accept($0)
         }
         let channels = try await ListenAddresses(host: settings.host).bind(port: settings.port) {

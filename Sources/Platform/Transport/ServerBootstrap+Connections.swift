@@ -3,11 +3,10 @@ public import NIOPosix
 internal import MartletSockets
 
 extension ServerBootstrap {
-    /// Listens for connections whose answers leave at once, and of which as much is read at a time as has
-    /// lately come, up to `readBytesMax`.
+    /// Listens for connections whose answers leave at once; each gets a copy of `receiveBuffer`.
     public static func connections(
         on group: any EventLoopGroup,
-        readBytesMax: Int,
+        receiveBuffer: any RecvByteBufferAllocator,
         _ prepare: @escaping @Sendable (any Channel) throws -> Void
     ) -> ServerBootstrap {
         ServerBootstrap(group: group)
@@ -24,10 +23,7 @@ extension ServerBootstrap {
                 }
             }
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .childChannelOption(
-                .recvAllocator,
-                value: AdaptiveRecvByteBufferAllocator(upTo: readBytesMax)
-            )
+            .childChannelOption(.recvAllocator, value: receiveBuffer)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try Keepalive.enable(on: channel)

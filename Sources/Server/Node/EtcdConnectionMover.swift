@@ -36,7 +36,7 @@ struct EtcdConnectionMover: Sendable {
             channel.close(promise: nil)
             return { try resume(detached, listing, on: $0, of: shard) }
         }
-        _ = channel.move(to: shard.loop, readBytesMax: ReceiveBuffer.bytesMax, detach: detach)
+        _ = channel.move(to: shard.loop, receiveBuffer: receiveBuffer, detach: detach)
     }
 
     private func resume(
@@ -45,7 +45,6 @@ struct EtcdConnectionMover: Sendable {
         on channel: any Channel,
         of shard: ShardLoop
     ) throws {
-        try receiveBuffer.install(on: channel)
         let tracker = try ConnectionTracker(channel, continuing: listing)
         gate.readmit(channel)
         placement.add(to: shard.id)

@@ -91,10 +91,7 @@ struct Listeners: Sendable {
         tls: ServerTLS?
     ) async throws(CLIError) -> [any Channel] {
         let home = shards[ShardID.home.number]
-        let bootstrap = ServerBootstrap.connections(
-            on: home.loop,
-            readBytesMax: ReceiveBuffer.bytesMax
-        ) {
+        let bootstrap = ServerBootstrap.connections(on: home.loop, receiveBuffer: receiveBuffer) {
             try place($0, on: listener, tls: tls)
         }
         let address = Address(host: listener.host, port: listener.address.port)
@@ -140,7 +137,7 @@ struct Listeners: Sendable {
         if shard !== home, shard.isReady,
             let moved = channel.move(
                 to: shard.loop,
-                readBytesMax: ReceiveBuffer.bytesMax,
+                receiveBuffer: receiveBuffer,
                 { try accept($0, on: listener, tls: tls, shard: shard.runtime) }
             )
         {
@@ -229,7 +226,6 @@ struct Listeners: Sendable {
         let service = listener.service
         let gate = gates.gate(for: service)
         try gate.admit(channel, on: service.rawValue, of: shard)
-        try receiveBuffer.install(on: channel)
         let pipeline = channel.pipeline.syncOperations
         let pacer = shards[shard.shard.id.number].pacer(among: shards)
         let input = PacedInputHandler(pacer, isMultiplexed: service == .etcd || service == .xds)

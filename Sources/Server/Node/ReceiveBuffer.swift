@@ -1,5 +1,6 @@
 internal import MartletController
 internal import MartletSessions
+internal import MartletTransport
 internal import NIOCore
 
 /// Sizes the buffer into which a client's socket is read, by what has lately arrived.
@@ -13,11 +14,7 @@ struct ReceiveBuffer: RecvByteBufferAllocator {
 
     private let budget: SharedBudget
     private var lease: BudgetLease?
-    private var wanted = AdaptiveRecvByteBufferAllocator(
-        minimum: 64,
-        initial: 2_048,
-        maximum: ReceiveBuffer.bytesMax
-    )
+    private var wanted = AdaptiveRecvByteBufferAllocator(upTo: ReceiveBuffer.bytesMax)
 
     init(chargedTo budget: SharedBudget) { self.budget = budget }
 
@@ -35,11 +32,6 @@ struct ReceiveBuffer: RecvByteBufferAllocator {
             lease = budget.lease(Self.bytesMax, for: .soleTenant)
         }
         return mayGrow
-    }
-
-    /// Makes the channel read into such a buffer.
-    func install(on channel: any Channel) throws {
-        try channel.syncOptions?.setOption(.recvAllocator, value: self)
     }
 
     private var wantedBytes: Int { wanted.nextBufferSize() ?? Self.bytesMax }
