@@ -254,17 +254,28 @@ final class KVHandler: CallHandler {
         _ kind: CommandKind,
         checking request: TxnRequest
     ) {
-        guard let check = responseCheck(call, request) else {
-            return proposer.submit(call, payload, kind, checking: request)
+        let check = reserveAtOnce(call, request) {
+            proposer.submit(call, payload, kind, checking: request)
         }
-        if let byteCount = check.knownByteCount {
-            if reserve(byteCount, call) { proposer.submit(call, payload, kind, checking: request) }
-            return
-        }
+        guard let check else { return }
         proposer.postpone(call, payload, kind, for: check.run) {
             [unowned self] payload, byteCount in
             if reserve(byteCount, call) { proposer.submit(call, payload, kind, checking: request) }
         }
+    }
+
+    /// Reserves the response's memory and proceeds, or returns the check that must first find its size.
+    private func reserveAtOnce(
+        _ call: Call,
+        _ request: TxnRequest,
+        then proceed: () -> Void
+    ) -> ResponseCheck? {
+        if let check = responseCheck(call, request) {
+            guard let byteCount = check.knownByteCount else { return check }
+            guard reserve(byteCount, call) else { return nil }
+        }
+        proceed()
+        return nil
     }
 
     private func responseCheck(_ call: Call, _ request: TxnRequest) -> ResponseCheck? {
@@ -299,9 +310,7 @@ final class KVHandler: CallHandler {
     }
 
     private func read(_ call: Call, _ request: TxnRequest) {
-        guard let check = responseCheck(call, request) else { return answer(call, request) }
-        if let byteCount = check.knownByteCount {
-            if reserve(byteCount, call) { answer(call, request) }
+        guard let check = reserveAtOnce(call, request, then: { answer(call, request) }) else {
             return
         }
         calls.offload(call, to: .readers, check.run) { [unowned self] byteCount in
