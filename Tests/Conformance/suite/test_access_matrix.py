@@ -37,6 +37,7 @@ COUNTERS = {"n": "requests", "i": "written_bytes", "o": "read_bytes"}
 HTTP_STATUSES = {"ok": "ok", "3": "400", "5": "404", "9": "400", "12": "501"}
 # Fewer than one caller may have in progress.
 BATCH = 12
+JOBS = "StartBackup", "StartRestore"
 PROTOCOLS = [*inventory.OPERATIONS, pytest.param("gateway", marks=pytest.mark.long)]
 
 
@@ -129,6 +130,9 @@ def as_admin(site, protocol, rows):
             after, payer = site.usage(), protocol if row.caller == "tenant" else "default"
         charges = [letter for letter, name in COUNTERS.items() if after[payer, name] > before[payer, name]]
         yield exchange, answer, "".join(charges) or "-"
+        if row.audited in JOBS:
+            # Only one job runs at a time.
+            wait_until(lambda: "'running'" not in str(site.api.get("backup-jobs")), "the end of the job")
         before = after
 
 
@@ -170,7 +174,7 @@ def test_every_operation_has_a_row(protocol):
 def actions(events, *outcomes):
     found = [event for event in events if event["outcome"] in outcomes]
     # A job's later events depend on how far it has come.
-    found = [event for event in found if event["action"] in ("StartBackup", "StartRestore")] or found
+    found = [event for event in found if event["action"] in JOBS] or found
     return sorted({event["action"] + "!" * (event["outcome"] == "failed") for event in found})
 
 
