@@ -9,31 +9,40 @@ struct KeyAncestry: Sendable {
     /// The version that this one superseded.
     let previous: PackedPosition
 
+    /// The `jumpLength` of the version at `jump`, which spares half of all writes its lookup.
+    ///
+    /// It fills the gap between the two positions.
+    private let nextJumpLength: UInt32
+
     /// The version that is `jumpLength` versions older.
     let jump: PackedPosition
     let jumpLength: UInt32
 
     /// The ancestry of a key's first version.
-    static let none = KeyAncestry(previous: .none, jump: .none, jumpLength: 0)
+    static let none = KeyAncestry()
 
     /// Creates the ancestry of the successor of `version`, which must be in `log`.
     init(following version: KeyVersion, in log: OrderedTree<ChangePosition, KeyVersion>) {
         let ancestry = version.ancestry
         previous = version.packedPosition
-        let target = ancestry.hasPrevious ? log.value(of: ancestry.jump.position) : nil
-        if let target, target.ancestry.jumpLength == ancestry.jumpLength {
+        if ancestry.hasPrevious, ancestry.jumpLength == ancestry.nextJumpLength,
+            let target = log.value(of: ancestry.jump.position)
+        {
             jump = target.ancestry.jump
             jumpLength = 2 * ancestry.jumpLength + 1
+            nextJumpLength = target.ancestry.nextJumpLength
         } else {
             jump = previous
             jumpLength = 1
+            nextJumpLength = ancestry.jumpLength
         }
     }
 
-    private init(previous: PackedPosition, jump: PackedPosition, jumpLength: UInt32) {
-        self.previous = previous
-        self.jump = jump
-        self.jumpLength = jumpLength
+    private init() {
+        previous = .none
+        jump = .none
+        jumpLength = 0
+        nextJumpLength = 0
     }
 
     /// Whether there was a version before; a compaction may have dropped it.

@@ -71,6 +71,14 @@ struct KeyAncestryTests {
         #expect(most <= 36, "two or three times the logarithm of 5,000")
     }
 
+    @Test func jumpsHaveSkewBinaryLengths() {
+        let history = Self.history()
+        let lengths = (1...16).compactMap {
+            history.version(of: "hot", at: Self.revision($0))?.ancestry.jumpLength
+        }
+        #expect(lengths == [0, 1, 1, 3, 1, 1, 3, 7, 1, 1, 3, 1, 1, 3, 7, 15])
+    }
+
     @Test func theWayEndsWhereACompactionHasBeen() throws {
         var history = Self.history()
         for number in 1..<3_000 {
