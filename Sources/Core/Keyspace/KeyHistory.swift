@@ -174,8 +174,9 @@ extension KeyHistory {
 
     /// Replaces the version, because copies of the keyspace on other threads share it.
     mutating func replaceValue(of version: KeyVersion, with value: VersionValue) {
-        // The key may share the buffer of the request that carried the value.
-        let key = version.key.compacted
+        // The key may share the buffer of the request that carried the value. Versions are evicted
+        // oldest first, so the predecessor usually has a copy of the key that both can use.
+        let key = (predecessor(of: version) ?? version).key.compacted
         let replacement = KeyVersion(
             key: key,
             value: value,

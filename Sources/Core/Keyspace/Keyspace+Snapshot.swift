@@ -145,7 +145,10 @@ extension Keyspace {
     mutating func add(_ record: SnapshotRecord, digest: ValueDigest? = nil) {
         // A snapshot is read in large chunks; no version may keep a whole one alive.
         let key = record.key.compacted
-        let replaced = history.add(key) { record.keyVersion(of: key, $1, digest: digest) }
+        let replaced = history.add(key) { newest, ancestry in
+            // The versions of a key share one copy of it.
+            record.keyVersion(of: newest?.key.compacted ?? key, ancestry, digest: digest)
+        }
         let oldLease = replaced?.lease ?? .none
         if oldLease != record.lease {
             leaseTable.detach(key, from: oldLease)

@@ -90,6 +90,21 @@ struct EvictionTests {
         #expect(keyspace.evictedByteCount == 5 && keyspace.indexByteCount == indexBytes)
     }
 
+    @Test mutating func evictedAndRestoredVersionsShareTheirKey() throws {
+        for _ in 0..<5 { keyspace.put(ByteSlice("key and value")[0..<3], "value") }
+        var restored = try Keyspace(header: keyspace.snapshotHeader(), leases: [])
+        for record in try keyspace.snapshotRecords(from: ChangePosition(), limit: 5).records {
+            try restored.restore(record)
+        }
+        evictAll()
+        for copy in [keyspace, restored] {
+            let records = copy.indexRecords(from: ChangePosition(), limit: 5).records
+            let keys = records.map(\.record.key)
+            #expect(keys.count == 5 && keys[0].isIdentical(to: keys[0].compacted))
+            #expect(keys.allSatisfy { $0 == "key" && $0.isIdentical(to: keys[0]) })
+        }
+    }
+
     @Test(arguments: [0, 12, 1000]) mutating func aSortNeedsOnlyPrefixes(bytesMax: Int) throws {
         let pairs: [(ByteSlice, ByteSlice)] = [
             ("a", "samez"), ("b", "same"), ("c", "s"), ("d", "same"),
