@@ -31,19 +31,13 @@ extension Keyspace {
 
     /// Renews a lease; one that does not exist is answered with a time to live of zero.
     mutating func keepLeaseAlive(_ request: LeaseKeepAliveRequest) -> LeaseKeepAliveResponse {
-        let id = LeaseID(request.id)
-        guard let lease = leaseTable.lease(id) else {
-            return LeaseKeepAliveResponse(header: header, id: request.id, ttl: 0)
-        }
-        leaseTable.extend(id, to: time.adding(seconds: lease.timeToLive))
-        return LeaseKeepAliveResponse(header: header, id: request.id, ttl: lease.timeToLive)
+        let timeToLive = leaseTable.renew(LeaseID(request.id), at: time)
+        return LeaseKeepAliveResponse(header: header, id: request.id, ttl: timeToLive ?? 0)
     }
 
     /// Gives every lease its full TTL from now on.
     mutating func restartLeases() {
-        for lease in leaseRecords {
-            leaseTable.extend(lease.id, to: time.adding(seconds: lease.timeToLive))
-        }
+        for id in leases { leaseTable.renew(id, at: time) }
     }
 
     public var leaseCount: Int { leaseTable.leases.count }

@@ -32,11 +32,19 @@ struct LeaseTable: Sendable {
         return lease
     }
 
-    mutating func extend(_ id: LeaseID, to deadline: GroupTime) {
-        guard let lease = leases.value(of: id) else { return }
-        expiries.remove(LeaseExpiry(deadline: lease.deadline, id: id))
-        expiries.set(LeaseExpiry(deadline: deadline, id: id), to: Membership())
-        leases.modify(id) { $0.deadline = deadline }
+    /// Gives a lease its full TTL from `time` on, and returns that TTL; nil if there is no such lease.
+    @discardableResult
+    mutating func renew(_ id: LeaseID, at time: GroupTime) -> Int64? {
+        var renewal: (timeToLive: Int64, old: GroupTime, new: GroupTime)?
+        leases.modify(id) { lease in
+            let deadline = time.adding(seconds: lease.timeToLive)
+            renewal = (lease.timeToLive, lease.deadline, deadline)
+            lease.deadline = deadline
+        }
+        guard let renewal else { return nil }
+        expiries.remove(LeaseExpiry(deadline: renewal.old, id: id))
+        expiries.set(LeaseExpiry(deadline: renewal.new, id: id), to: Membership())
+        return renewal.timeToLive
     }
 
     /// Attaches a key; its bytes are copied, for a key may keep its lease through many requests.
