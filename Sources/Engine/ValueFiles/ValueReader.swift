@@ -12,6 +12,9 @@ public final class ValueReader<Storage: Disk> {
     private let blocks: BlockCache
     private let number: Int
 
+    /// Most readers need one value, and their blocks would only displace those of ranges.
+    private var hasReadBlock = false
+
     /// The complete files that a group's manifest does not list, once a missing value was looked for.
     private var unlisted: [GroupID: [ValueFile]] = [:]
 
@@ -92,6 +95,10 @@ public final class ValueReader<Storage: Disk> {
         of file: ValueFile,
         _ group: GroupID
     ) throws(StorageError) -> [Block.Value] {
+        guard hasReadBlock else {
+            hasReadBlock = true
+            return try read(block, of: file, group)
+        }
         let key = BlockCache.Key(
             reader: number,
             group: group,
@@ -100,11 +107,19 @@ public final class ValueReader<Storage: Disk> {
             checksum: block.checksum
         )
         if let values = blocks.values(of: key) { return values }
-        let decoded = try open(file, of: group).read(block) { (stored) throws(DecodeError) in
-            try Block(stored: stored).values()
-        }
+        let decoded = try read(block, of: file, group)
         blocks.insert(decoded, for: key)
         return decoded
+    }
+
+    private func read(
+        _ block: BlockLocation,
+        of file: ValueFile,
+        _ group: GroupID
+    ) throws(StorageError) -> [Block.Value] {
+        try open(file, of: group).read(block) { (stored) throws(DecodeError) in
+            try Block(stored: stored).values()
+        }
     }
 
     private func open(

@@ -39,7 +39,8 @@ import Testing
         #expect(try read(from: replica) == value)
     }
 
-    @Test func readersShareTheRoomForBlocks() throws {
+    @Test(arguments: [(1, 0), (2, 16)])
+    func readersShareTheRoomForBlocksFromTheirSecondRead(reads: Int, cached: Int) throws {
         let (files, blocks) = (try load().files, BlockCache())
         let position = ChangePosition(revision: Revision(2))
         let handle = ValueHandle(
@@ -51,9 +52,9 @@ import Testing
         func countReads() -> Int {
             readers.count { (try? $0.value(of: handle, in: files, group: group)) == value }
         }
-        #expect(countReads() == 100)
+        for _ in 0..<reads { #expect(countReads() == 100) }
         stored.bytes = []
-        #expect(countReads() == 16)
+        #expect(countReads() == cached)
     }
 
     @Test func everyChangedByteAndEveryTruncationIsDamage() throws {
