@@ -22,6 +22,7 @@ struct CachedValues {
     /// Values that were read, and wait until the keyspace may change.
     private var loaded: [(handle: ValueHandle, value: ByteSlice)] = []
     private var loadedBytes = 0
+    private var admission = ReadAdmission()
 
     /// Values that were read back into memory, each with the keyspace's revision at that time.
     private var admitted = Deque<(handle: ValueHandle, revision: Revision)>()
@@ -37,9 +38,9 @@ struct CachedValues {
     }
 
     mutating func didLoad(_ value: ByteSlice, as handle: ValueHandle) {
-        guard loadedBytes < Self.bytesPerTurnMax, loaded.count < Self.stepsPerTurnMax else {
-            return
-        }
+        guard loadedBytes < Self.bytesPerTurnMax, loaded.count < Self.stepsPerTurnMax,
+            admission.admitsNext()
+        else { return }
         loaded.append((handle, value))
         loadedBytes += value.count
     }
@@ -55,6 +56,7 @@ struct CachedValues {
         let before = keyspace.cachedByteCount
         mayEvict = evict(&keyspace, downTo: before - min(owedBytes, Self.bytesPerTurnMax), files)
         let evicted = before - keyspace.cachedByteCount
+        if evicted > 0 { admission.didEvict() }
         owedBytes = mayEvict ? max(0, owedBytes - evicted) : 0
         return evicted
     }
