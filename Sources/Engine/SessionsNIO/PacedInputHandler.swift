@@ -4,7 +4,7 @@ public import NIOCore
 
 /// Passes on a client's input when its ``InputPacer`` allows it; it precedes TLS in the pipeline.
 ///
-/// It holds one light read and one burst of reads at most, and the rest stays in the socket.
+/// It holds one small read and one burst of reads at most, and the rest stays in the socket.
 public final class PacedInputHandler: ChannelDuplexHandler {
     public typealias InboundIn = ByteBuffer
     public typealias InboundOut = ByteBuffer
@@ -12,6 +12,9 @@ public final class PacedInputHandler: ChannelDuplexHandler {
 
     /// One HTTP/2 frame, or about 50 small puts.
     private static let sliceBytes = 16 << 10
+
+    /// A pipeline of a hundred small commands, whose client usually waits for the responses.
+    private static let pipelineBytesMax = 16 << 10
 
     /// Returns the tenant that pays for the input, or nil if the client has not logged in.
     public var tenant: () -> TenantID? = { nil }
@@ -75,9 +78,10 @@ public final class PacedInputHandler: ChannelDuplexHandler {
 
     /// A read during a flush follows a failed write, and is the last chance to get what has arrived.
     public func read(context: ChannelHandlerContext) {
-        // Pausing a socket and resuming it takes two system calls, which one light request is not worth.
-        let isLight = waiting.count == 1 && waiting[0].readableBytes <= InputPacer.lightBytesMax
-        if waiting.isEmpty || isLight || isFlushing { context.read() } else { isReadHeld = true }
+        // Pausing a socket and resuming it takes two system calls, which one small read is not worth.
+        let smallBytesMax = isMultiplexed ? InputPacer.lightBytesMax : Self.pipelineBytesMax
+        let isSmall = waiting.count == 1 && waiting[0].readableBytes <= smallBytesMax
+        if waiting.isEmpty || isSmall || isFlushing { context.read() } else { isReadHeld = true }
     }
 
     public func flush(context: ChannelHandlerContext) {

@@ -87,6 +87,18 @@ final class InputPacerTests {
         #expect(zip(clients, sockets).allSatisfy { $0.bytes == input && $1.readCount == 1 })
     }
 
+    @Test func aWaitingPipelineStopsTheReadingOnlyWhenMoreArrives() throws {
+        try send(slices(5))
+        let socket = try send(slices(1), isMultiplexed: false)
+        #expect(clients[1].bytes.isEmpty && socket.readCount == 1)
+        channels[1].pipeline.fireChannelRead(ByteBuffer(bytes: [1]))
+        channels[1].read()
+        #expect(socket.readCount == 1)
+        #expect(try send(slices(2), isMultiplexed: false).readCount == 0)
+        for _ in 0..<5 { poll() }
+        #expect(clients[1].bytes.count == slice + 1 && socket.readCount == 2)
+    }
+
     @Test func tenantsShareTheTimeHoweverManyConnectionsTheyHave() throws {
         for _ in 0..<20 { try send(slices(2), tenant: 1) }
         for _ in 0..<5 { poll() }
