@@ -13,6 +13,7 @@ extension Store {
         reply: inout RESPWriter
     ) {
         guard key.bytes.count <= CacheKey.bytesMax else { return reply.error(.keyTooLarge) }
+        if command == .get, get(key, of: tenant, now: now, reply: &reply) { return }
         guard command != .rehearsekey, command != .amendkey else {
             let program = KeyProgram(request[2], on: key, of: tenant, in: self, now: now)
             return command == .amendkey ? program.apply(&reply) : program.rehearse(&reply)

@@ -1,6 +1,7 @@
 public import MartletBytes
 public import MartletController
 internal import MartletModel
+internal import MartletRESPWire
 internal import Synchronization
 
 /// The keys of all tenants on one node, under one memory limit.
@@ -286,6 +287,32 @@ public final class Store {
         }
     }
 
+    /// Answers `GET` without the references and the accounting of a `KeySlot`, as it changes no size.
+    ///
+    /// It returns false, and does nothing, if the key has expired or is a collection.
+    func get(_ key: CacheKey, of tenant: TenantID, now: Int64, reply: inout RESPWriter) -> Bool {
+        let space = space(for: key.partition, of: tenant)
+        guard let table = space.table(space.index(of: key.partition, in: key.database)),
+            let position = table.position(of: key)
+        else {
+            space.tally.counters.misses += 1
+            reply.null()
+            return true
+        }
+        guard table.entries[position].container == nil, !table.entries[position].isExpired(at: now)
+        else { return false }
+        space.tally.counters.hits += 1
+        table.touch(at: position, by: &policy, now: now)
+        reply.bulk(table.entries[position].value)
+        return true
+    }
+
+    private func space(for partition: Int, of tenant: TenantID) -> TenantSpace {
+        let number = stripe(of: partition)
+        precondition((confinement ?? .max) >> number & 1 == 1, "another thread may use the stripe")
+        return stripes[number].space(of: tenant)
+    }
+
     /// Runs `body` with one of a tenant's tables, and then evicts what exceeds the limit.
     private func withTable<Result>(
         _ partition: Int,
@@ -293,9 +320,7 @@ public final class Store {
         of tenant: TenantID,
         _ body: (TenantSpace, EntryTable) -> Result
     ) -> Result {
-        let number = stripe(of: partition)
-        precondition((confinement ?? .max) >> number & 1 == 1, "another thread may use the stripe")
-        let space = stripes[number].space(of: tenant)
+        let space = space(for: partition, of: tenant)
         let formerBytes = space.byteCount
         let result = space.withTable(space.index(of: partition, in: database)) { body(space, $0) }
         let growth = space.byteCount - formerBytes
