@@ -2,6 +2,8 @@
 
 import itertools
 import os
+import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
@@ -12,6 +14,7 @@ from harness.cache import UNAVAILABLE, VALKEY_SERVER, RawConnection, add_listene
 from harness.cache_commands import clear, comparable, random_commands
 from released import FEATURE_LEVELS, LAST
 
+FORWARDED = "martlet_cache_forwarded_operations_total"
 SIZES = [300, pytest.param(30_000, marks=pytest.mark.long)]
 CALL_ALL = """local replies, at = {}, 1
 while at <= #ARGV do
@@ -42,16 +45,25 @@ if #page[2] > 0 then redis.call('unlink', unpack(page[2])) end
 return {page[1], #page[2]}"""
 
 
-@pytest.fixture(scope="module", params=[1, 3])
-def addresses(request, make_module_cluster):
+def wait_for_members(node, count):
+    api = AdminAPI(f"http://{node.http}")
+    wait_until(lambda: len(api.get("cache")["nodes"]) == count, f"{count} members", ignore=Exception)
+
+
+def start_cache(make_cluster, size):
     flags = ["--admin-api", "anonymous", "--memory", "2GiB", "--cache-memory", "256MiB"]
-    cluster = make_module_cluster(request.param, start=False, flags=flags)
+    cluster = make_cluster(size, start=False, flags=flags)
     for node in cluster.nodes:
         add_listeners(node)
     cluster.start()
     for node in cluster.nodes:
-        api = AdminAPI(f"http://{node.http}")
-        wait_until(lambda api=api: len(api.get("cache")["nodes"]) == request.param, ignore=Exception)
+        wait_for_members(node, size)
+    return cluster
+
+
+@pytest.fixture(scope="module", params=[1, 3])
+def addresses(request, make_module_cluster):
+    cluster = start_cache(make_module_cluster, request.param)
     return [(cluster.host, node.ports["resp"]) for node in cluster.nodes]
 
 
@@ -114,6 +126,35 @@ def test_a_tag_invalidates_all_its_pages(cache, size, step):
     cache.sadd("tag:menu", *pages, "page:expired")
     assert cache.eval(INVALIDATE, 0, "menu", step) == size
     assert cache.dbsize() == 0
+
+
+@pytest.mark.long
+def test_an_invalidation_whose_node_stalls_fails_or_is_complete(make_cluster):
+    # The chain keeps the script busy between reading the tags and deleting their pages.
+    script = """local pages, at = redis.call('mget', unpack(ARGV)), 0
+    while at do at = redis.call('get', 'link:' .. at) end
+    for _, page in ipairs(pages) do if page then redis.call('del', page) end end
+    return redis.call('del', unpack(ARGV))"""
+    cluster = start_cache(make_cluster, 3)
+    stalled, other, _ = cluster.nodes
+    cache = connect(cluster.host, stalled.ports["resp"])
+    wait_until(lambda: cache.flushall() and cache.eval("return 1", 0), "scripts", ignore=redis.RedisError)
+    pages = fill(cache, "page:{}", ["html"] * 100)
+    tags = fill(cache, "tag:{}", pages)
+    fill(cache, "link:{}", range(1, 501))
+    forwarded = stalled.metric(FORWARDED)
+    with ThreadPoolExecutor() as pool:
+        reply = pool.submit(cache.eval, script, 0, *tags)
+        wait_until(lambda: stalled.metric(FORWARDED) > forwarded + len(tags), "the script's reads")
+        stalled.process.freeze()
+        try:
+            wait_for_members(other, 2)
+        finally:
+            stalled.process.send_signal(signal.SIGCONT)
+        error = reply.exception()
+    wait_for_members(other, 3)
+    assert error is None or isinstance(error, redis.ResponseError)
+    assert error or cache.exists(*pages) == 0
 
 
 @pytest.mark.long

@@ -37,6 +37,9 @@ private final class Cluster: CoordinatorContext {
     var prefix: Int?
     private(set) var ownership = CacheOwnership()
     private(set) var finished: [(unit: [Operation], outcome: Coordinator.Outcome)] = []
+
+    /// Those of the latest unit that has finished.
+    private(set) var readPartitions = ReadPartitions()
     private let hasFaults: Bool
     private let stores = (0..<3).map {
         Store(limitBytes: 1 << 20, policy: EvictionPolicy(.lru, seed: $0))
@@ -128,6 +131,37 @@ private final class Cluster: CoordinatorContext {
     /// Lets the time pass in which a unit must be ready to commit, while its locks remain.
     func passDeadline() { now = now + LockTable.holdNanoseconds * 8 / 10 }
 
+    /// Runs a unit alone, which stalls for two seconds after `count` steps; nil if it has fewer.
+    ///
+    /// Meanwhile the `losers` take the coordinator to be gone, so their locks expire.
+    func outcome(
+        of commands: [[String]],
+        stallingAfter count: Int,
+        losers: [NodeID]
+    ) throws -> Coordinator.Outcome? {
+        let formerCount = finished.count
+        start(commands)
+        for _ in 0..<count where finished.count == formerCount { try step() }
+        guard finished.count == formerCount else { return nil }
+        for _ in 0..<2 {
+            now = now + LockTable.graceNanoseconds
+            for node in losers { expireLocks(on: Int(node.number) - 1, alive: []) }
+        }
+        while !network.isEmpty || !waiting.isEmpty { try step() }
+        now = now + LockTable.graceNanoseconds
+        for node in 0..<3 { expireLocks(on: node, alive: [NodeID(1)]) }
+        return finished.last?.outcome
+    }
+
+    /// The values of the keys that exist.
+    func values(of names: [String]) -> [ByteSlice] {
+        names.compactMap { name in
+            let store = stores[Int(owner(of: name).number) - 1]
+            return store.value(of: CacheKey(ByteSlice(name), database: 1), of: .default, now: 1)?
+                .bytes
+        }
+    }
+
     func evict(_ name: ByteSlice) {
         for store in stores {
             store.put(nil, at: CacheKey(name, database: 1), of: .default, now: 1)
@@ -166,7 +200,10 @@ private final class Cluster: CoordinatorContext {
             at: now,
             milliseconds: 1
         )
-        if let outcome = run.coordinator.outcome { finished.append((run.unit, outcome)) }
+        if let outcome = run.coordinator.outcome {
+            finished.append((run.unit, outcome))
+            readPartitions = run.coordinator.readPartitions
+        }
         run.results = batches.map { _ in nil }
         for (index, (node, batch)) in batches.enumerated() {
             // The coordinator crashes between two sends.
@@ -357,6 +394,77 @@ private final class Cluster: CoordinatorContext {
         } else {
             #expect(locksExpire && outcome == .unknown)
         }
+    }
+
+    /// A rejected unit is executed again, and would succeed without the keys that its locks have dropped.
+    @Test(arguments: 0..<6) func aUnitWhoseLocksDropKeysIsNotRejected(kind: Int) throws {
+        let invalidate = """
+            if not redis.call('get', 'key0') then return 0 end
+            for n = 0, 7 do redis.call('del', 'key' .. n) end
+            """
+        let declared = kind == 4 ? ["0"] : ["1", "key0"]
+        let unit = kind < 4 ? transaction(kind, value: "new") : [["eval", invalidate] + declared]
+        var unknownCount = 0
+        for numbers: [UInt64] in [[1], [2], [3], [1, 2, 3]] {
+            for steps in 0... {
+                let (cluster, losers) = (try filled(), numbers.map { NodeID($0) })
+                guard
+                    let outcome = try cluster.outcome(
+                        of: unit,
+                        stallingAfter: steps,
+                        losers: losers
+                    )
+                else { break }
+                let values = cluster.values(of: keys)
+                let oldCount = values.count { $0 == "old" }
+                let place: Comment = "nodes \(numbers) after \(steps) steps"
+                switch outcome {
+                case .replies: #expect(oldCount == 0, place)
+                case .rejected, .failed: #expect(oldCount == keys.count, place)
+                case .unknown:
+                    unknownCount += 1
+                    #expect(Set(values).count <= 1, place)
+                }
+            }
+        }
+        #expect(unknownCount > 0)
+    }
+
+    @Test(arguments: ["eval", "eval_ro"])
+    func aStalledWriterNoticesThatItsReadsAreLost(command: String) throws {
+        let cluster = try chain(of: 10)
+        cluster.start([[command, followChain, "0"]])
+        while cluster.callCount < 2 { try cluster.step() }
+        cluster.passDeadline()
+        while !cluster.isIdle { try cluster.step() }
+        #expect(cluster.finished.last?.outcome == .rejected)
+        var ownership = cluster.ownership
+        #expect(!cluster.readPartitions.areLost(in: ownership))
+        let owner = cluster.owner(of: "link:0")
+        for change: CacheChange in [.left(owner), .joined(owner)] {
+            _ = ownership.apply(change)
+            #expect(cluster.readPartitions.areLost(in: ownership) == (command == "eval"))
+        }
+    }
+
+    @Test func aValueThatItsOwnerRejectsLeavesNoOldValueBesideNewOnes() throws {
+        let cluster = try filled()
+        let script = "redis.call('mset', KEYS[1], ('x'):rep(6e5), KEYS[2], 'new')"
+        try cluster.run(["eval", script, "2", "key0", "key1"])
+        guard case .failed(let error) = cluster.finished.last?.outcome else {
+            Issue.record("the script has not failed")
+            return
+        }
+        #expect(error.text.hasSuffix("other writes have taken effect)"))
+        #expect(cluster.values(of: ["key0", "key1"]) == ["new"])
+    }
+
+    /// A cluster in which all `keys` hold "old".
+    private func filled() throws -> Cluster {
+        let cluster = Cluster(seed: 1, hasFaults: false)
+        cluster.start(transaction(0, value: "old"))
+        while !cluster.isIdle { try cluster.step() }
+        return cluster
     }
 
     /// A cluster in which `link:0` holds 1, `link:1` holds 2, and so on.

@@ -33,6 +33,8 @@ extension Store {
                         $1.integer(
                             countKeys(in: $0.partition, of: batch.tenant, outside: uncounted)
                         )
+                    } else if $0.command == .importkey, !isBacked {
+                        importOrDrop($0, of: batch.tenant, now: now, reply: &$1)
                     } else {
                         execute($0, of: batch.tenant, now: now, scripts: scripts, reply: &$1)
                     }
@@ -66,6 +68,19 @@ extension Store {
         }
         return lengths.isEmpty
             ? .rejected : .replies(lengths: lengths, bytes: reply.slice, surcharge: surcharge)
+    }
+
+    /// A key that does not fit must not keep its old value beside the new values of the unit's other keys.
+    private func importOrDrop(
+        _ operation: Operation,
+        of tenant: TenantID,
+        now: Int64,
+        reply: inout RESPWriter
+    ) {
+        guard let key = operation.key else { preconditionFailure("the operation has no key") }
+        let start = reply.count
+        execute(.importkey, operation.request, on: key, of: tenant, now: now, reply: &reply)
+        if reply.isError(at: start) { put(nil, at: key, of: tenant, now: now) }
     }
 
     private func countKeys(

@@ -41,10 +41,10 @@ public final class Coordinator {
         case replies([ByteSlice])
         case failed(CommandError)
 
-        /// Nothing was written, so the unit can be tried again.
+        /// Nothing was written, so the unit can be tried again, unless its `readPartitions` are lost.
         case rejected
 
-        /// Some writes may have been executed.
+        /// Some writes may have been executed, or an expired lock may have dropped their keys.
         case unknown
     }
 
@@ -69,6 +69,9 @@ public final class Coordinator {
         /// An owner whose lock expired before a joint commit may have cached the former values again.
         case confirmingLocks
         case executingVolatile
+
+        /// The unit has written nothing, and ends with this outcome if no lock has dropped keys either.
+        case aborting(Outcome)
     }
 
     /// No write begins later than this after the start, when the first lock may be about to expire.
@@ -78,6 +81,9 @@ public final class Coordinator {
     private static let overlapNanoseconds = LockTable.graceNanoseconds / 2
 
     public private(set) var outcome: Outcome?
+
+    /// What a rejected unit that may write has read; empty if it was too quick to have stalled a node.
+    public private(set) var readPartitions = ReadPartitions()
 
     private let context: any CoordinatorContext
     private let template: Batch
@@ -97,6 +103,12 @@ public final class Coordinator {
     private var phase = Phase.starting
     private var exchange = Exchange()
     private var lockedNodes: [NodeID] = []
+
+    /// For each node that drops volatile keys if its lock expires, one of those keys.
+    private var keysAtRisk: [NodeID: CacheKey] = [:]
+
+    /// Whether the writes are known and their owners have locked them, so that all can drop their keys.
+    private var isPrepared = false
     private var hasWritten = false
     private var ownersSurcharge = Surcharge.zero
 
@@ -135,34 +147,58 @@ public final class Coordinator {
         milliseconds: Int64
     ) -> [(node: NodeID, batch: Batch)] {
         precondition(outcome == nil, "the transaction is over")
-        for (part, result) in zip(exchange.parts, results) where part.action == .finish {
-            if case .replies = result { lockedNodes.removeAll { $0 == part.site.node } }
-        }
+        for (part, result) in zip(exchange.parts, results) { trackLock(of: part, after: result) }
         for result in results { ownersSurcharge.add(result.surcharge) }
         let isAnswered = exchange.receive(results)
         if case .tryingToRead = phase, !results.contains(.unknown),
-            !isAnswered || now >= startedAt + Self.overlapNanoseconds
+            !isAnswered || mayHaveStalled(at: now)
         {
-            notifyLockedNodes(of: .release)
-            phase = .unlocking
+            unlock()
+        } else if !isAnswered, case .aborting = phase {
+            finish(.unknown)
         } else if !isAnswered {
-            finish(mayHaveWritten ? .unknown : .rejected)
+            mayHaveWritten ? finish(.unknown) : abort(.rejected, at: now)
         } else if case .fetching(let workspace) = phase,
             !context.hold(workspace.heldBytes + exchange.replyBytes)
         {
-            finish(.failed(.noRoomForCopies))
+            abort(.failed(.noRoomForCopies), at: now)
         }
         while outcome == nil, exchange.parts.isEmpty {
             do throws(CommandError) {
                 try proceed(at: now, milliseconds: milliseconds)
             } catch {
-                finish(.failed(error))
+                mayHaveWritten
+                    ? finish(.failed(error.afterWrites)) : abort(.failed(error), at: now)
             }
         }
         return exchange.batches(like: template, under: id)
     }
 
     private var mayHaveWritten: Bool { hasWritten || exchange.hasWritten }
+
+    /// Whether a lock may have expired, or a node may have stalled for long enough to lose its lease.
+    private func mayHaveStalled(at now: Instant) -> Bool {
+        now >= startedAt + Self.overlapNanoseconds
+    }
+
+    private func trackLock(of part: Exchange.Part, after result: BatchResult) {
+        let node = part.site.node
+        switch (part.action, result) {
+        case (.finish, .replies):
+            lockedNodes.removeAll { $0 == node }
+            keysAtRisk[node] = nil
+        case (.acquire, .replies), (.announce, .replies), (.announce, .unknown):
+            guard keysAtRisk[node] == nil else { return }
+            for position in part.pending where exchange.operations[position].isWrite {
+                guard let key = exchange.operations[position].key,
+                    context.site(of: key).prefix == nil
+                else { continue }
+                keysAtRisk[node] = key
+                return
+            }
+        default: break
+        }
+    }
 
     /// Begins the phase that follows a complete exchange.
     private func proceed(at now: Instant, milliseconds: Int64) throws(CommandError) {
@@ -184,30 +220,59 @@ public final class Coordinator {
             guard !exchange.replies.contains(.failedCheck) else {
                 return finish(.replies(exchange.replies + operations.map { _ in .failedCheck }))
             }
-            guard !isLate else { return finish(.rejected) }
+            guard !isLate else { return abort(.rejected, at: now) }
+            isPrepared = workspace == nil
             guard let workspace else { return executeBacked(mayJoin: true) }
             try fetch(for: workspace)
         case .fetching(let workspace):
             if let error = exchange.firstError { throw error }
-            guard !isLate else { return try giveUp() }
+            if workspace.mayWrite { readPartitions.add(exchange.operations, in: context) }
+            guard !isLate else { return try giveUp(at: now) }
             // Many units can get this far before the first of them has been charged for its script.
             let isCostly = workspace.isCostly || exchange.replyBytes > Batch.softReplyBytes
-            guard isCostly || !context.isThrottled else { return finish(.rejected) }
+            guard isCostly || !context.isThrottled else { return abort(.rejected, at: now) }
             try compute(in: workspace, milliseconds: milliseconds)
-        case .announcing: isLate ? try giveUp() : executeBacked(mayJoin: true)
+        case .announcing:
+            isPrepared = true
+            isLate ? try giveUp(at: now) : executeBacked(mayJoin: true)
         case .executingBacked(let guardCount, let isJoint):
             try concludeBacked(afterGuards: guardCount, wasJoint: isJoint, at: now)
         case .confirmingLocks: executeVolatile()
         case .executingVolatile:
             if workspace != nil, let error = exchange.firstError { throw error }
             finish(.replies(checks.map { _ in .passedCheck } + (workspace?.replies ?? replies())))
+        case .aborting(let outcome): finish(outcome)
         }
     }
 
     /// Ends a unit that is too late to write; one that is slow by itself would only be so again.
-    private func giveUp() throws(CommandError) {
+    private func giveUp(at now: Instant) throws(CommandError) {
         guard workspace?.isSlow != true else { throw .tooSlow }
-        finish(.rejected)
+        abort(.rejected, at: now)
+    }
+
+    /// Ends a unit that has written nothing.
+    ///
+    /// An expired lock has dropped the keys that the unit was going to write. That is a part of its effect,
+    /// which a second attempt would take for the state before it, so the owners first confirm their locks.
+    private func abort(_ outcome: Outcome, at now: Instant) {
+        guard mayHaveStalled(at: now) else {
+            readPartitions = ReadPartitions()
+            return finish(outcome)
+        }
+        (exchange, phase) = (confirmationOfLocks(as: .announce), .aborting(outcome))
+    }
+
+    /// Batches that the nodes with keys at risk reject if they no longer hold their locks.
+    private func confirmationOfLocks(as action: Batch.LockAction) -> Exchange {
+        let keys = keysAtRisk.sorted { $0.key < $1.key }.map(\.value)
+        return Exchange(keys.map { Operation(.exists, $0) }, as: action, site: site)
+    }
+
+    /// Gives up the locks in order to take others; unlike `release`, `finish` fails if one has expired.
+    private func unlock() {
+        (exchange, phase) = (confirmationOfLocks(as: .finish), .unlocking)
+        exchange.parts += notices(of: .release, to: lockedNodes.filter { keysAtRisk[$0] == nil })
     }
 
     /// What an operation needs locked, as operations without values.
@@ -256,9 +321,7 @@ public final class Coordinator {
     private func compute(in workspace: Workspace, milliseconds: Int64) throws(CommandError) {
         switch try workspace.run(adding: exchange, now: milliseconds) {
         case .needsReads: try fetch(for: workspace)
-        case .needsAllKeys:
-            notifyLockedNodes(of: .release)
-            phase = .unlocking
+        case .needsAllKeys: unlock()
         case .writes(let writes):
             guard context.hold(workspace.heldBytes) else { throw .noRoomForCopies }
             operations = writes
@@ -315,14 +378,16 @@ public final class Coordinator {
         wasJoint: Bool,
         at now: Instant
     ) throws(CommandError) {
-        guard !exchange.replies[..<count].contains(.failedCheck) else { return finish(.rejected) }
+        guard !exchange.replies[..<count].contains(.failedCheck) else {
+            return abort(.rejected, at: now)
+        }
         if workspace != nil, let error = exchange.firstError { throw error }
         // The values that commands such as APPEND produce may fit only into separate commits.
         if wasJoint, exchange.replies.allSatisfy(\.isErrorReply) {
             return executeBacked(mayJoin: false)
         }
         (backedReplies, hasWritten) = (exchange.replies[count...], exchange.hasWritten)
-        guard now >= startedAt + Self.overlapNanoseconds else { return executeVolatile() }
+        guard mayHaveStalled(at: now) else { return executeVolatile() }
         exchange = Exchange(foreignWrites.flatMap(claims), as: .announce, site: site)
         phase = .confirmingLocks
     }
@@ -345,17 +410,18 @@ public final class Coordinator {
     private func finish(_ outcome: Outcome) {
         self.outcome = outcome
         _ = context.hold(0)
-        switch outcome {
-        case .replies, .rejected: notifyLockedNodes(of: .release)
-        case .failed, .unknown: notifyLockedNodes(of: mayHaveWritten ? .abandon : .release)
-        }
+        let dropsKeys =
+            switch outcome {
+            case .replies, .rejected: false
+            case .failed: mayHaveWritten
+            case .unknown: isPrepared
+            }
+        exchange = Exchange()
+        exchange.parts = notices(of: dropsKeys ? .abandon : .release, to: lockedNodes)
     }
 
-    private func notifyLockedNodes(of action: Batch.LockAction) {
-        exchange = Exchange()
-        exchange.parts = lockedNodes.map {
-            Exchange.Part(site: Site(node: $0, prefix: nil), action: action, pending: [])
-        }
+    private func notices(of action: Batch.LockAction, to nodes: [NodeID]) -> [Exchange.Part] {
+        nodes.map { Exchange.Part(site: Site(node: $0, prefix: nil), action: action, pending: []) }
     }
 
     private func site(of operation: Operation) -> Site {
@@ -383,6 +449,11 @@ extension Operation {
 }
 
 extension CommandError {
+    /// The error of one write, as that of a unit whose others have succeeded.
+    fileprivate var afterWrites: CommandError {
+        CommandError("\(text) (some of the command's other writes have taken effect)")
+    }
+
     fileprivate static let noRoomForCopies = CommandError(
         "OOM not executed: the node's buffers have no room to copy the keys: try again, or declare "
             + "all keys and give them one hash tag"

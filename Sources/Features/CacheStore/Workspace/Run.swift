@@ -391,5 +391,5 @@ extension Command {
 }
 
 extension RESPWriter {
-    fileprivate func isError(at start: Int) -> Bool { bytes[start] == UInt8(ascii: "-") }
+    func isError(at start: Int) -> Bool { bytes[start] == UInt8(ascii: "-") }
 }

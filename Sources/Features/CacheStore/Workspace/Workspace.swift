@@ -83,6 +83,8 @@ final class Workspace {
 
     var locksAllKeys: Bool { locks == nil }
 
+    var mayWrite: Bool { operations.contains(where: \.isWrite) }
+
     /// Whether the runs so far may have throttled the tenant, so that starting again would not help.
     var isCostly: Bool { spent.work > Batch.softWorkBytes || heldBytes > Batch.softReplyBytes }
 

@@ -64,6 +64,9 @@ struct Dispatch {
             pending = pending.dropFirst(unit.count)
             do throws(CommandError) {
                 try authorizeOnCache(unit)
+                guard round.readPartitions[first]?.areLost(in: routing.ownership) != true else {
+                    throw .lostReads
+                }
                 sites.removeAll(keepingCapacity: true)
                 for index in unit { sites.append(try authorizedSite(of: round.steps[index])) }
                 let mode = try mode(of: unit)
@@ -247,13 +250,19 @@ extension Round {
     }
 
     /// The same for a group that has had a coordinator.
-    func receive(outcome: Coordinator.Outcome, for group: Dispatch.Group) -> Int {
+    func receive(
+        outcome: Coordinator.Outcome,
+        after reads: ReadPartitions,
+        for group: Dispatch.Group
+    ) -> Int {
         switch outcome {
         case .replies(let replies):
             for (step, reply) in zip(group.steps, replies) { answer(step, with: reply) }
             deadline = nil
         case .failed(let error): fail(group.steps, with: error)
-        case .rejected: return receive(.rejected, for: group)
+        case .rejected:
+            readPartitions[group.steps[0], default: ReadPartitions()].add(reads)
+            return receive(.rejected, for: group)
         case .unknown: return receive(.unknown, for: group)
         }
         return 0
@@ -266,6 +275,10 @@ extension CommandError {
     )
     static let noOwner = CommandError(
         "CLUSTERDOWN the key's node or keyspace is unavailable; the command was not executed"
+    )
+    static let lostReads = CommandError(
+        "CLUSTERDOWN a node stalled or failed, and lost keys that the command had read; "
+            + "the command was not executed"
     )
     static let noLease = CommandError(
         "CLUSTERDOWN this node is not in contact with a majority; the command was not executed"

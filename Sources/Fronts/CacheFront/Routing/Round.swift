@@ -60,6 +60,9 @@ final class Round {
 
     /// The first steps of the units whose scripts have turned out to need a coordinator.
     var stepsNeedingKeys: Set<Int> = []
+
+    /// By their first steps, what units have read in attempts that were rejected.
+    var readPartitions: [Int: ReadPartitions] = [:]
     private(set) var hasScripts = false
 
     /// What this node loads after a transaction has committed.

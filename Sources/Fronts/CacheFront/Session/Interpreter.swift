@@ -559,7 +559,9 @@ final class Interpreter {
                     complete(round.receive($0, for: group))
                 }
             } else {
-                coordinate(batch, by: routing) { complete(round.receive(outcome: $0, for: group)) }
+                coordinate(batch, by: routing) {
+                    complete(round.receive(outcome: $0, after: $1, for: group))
+                }
             }
         }
     }
@@ -567,10 +569,10 @@ final class Interpreter {
     private func coordinate(
         _ batch: Batch,
         by routing: Routing,
-        completion: @escaping (Coordinator.Outcome) -> Void
+        completion: @escaping (Coordinator.Outcome, ReadPartitions) -> Void
     ) {
         guard !node.mustWait(batch.tenant, at: now), let unit = batch.operations() else {
-            return completion(.rejected)
+            return completion(.rejected, ReadPartitions())
         }
         let id = LockID(coordinator: front.context.shard.node, number: front.context.random.next())
         let context = Coordination.Context(on: front, routing: routing, access: access)
@@ -585,12 +587,12 @@ final class Interpreter {
         Coordination(coordinator, of: batch.tenant, on: front) { [access, node] outcome in
             access.charge(coordinator.surcharge)
             guard let rewind, case .replies(let replies) = outcome else {
-                return completion(outcome)
+                return completion(outcome, coordinator.readPartitions)
             }
             let start = node.now().instant
             let rewound = rewind.replies(from: replies)
             node.chargeTime(since: start, to: batch.tenant)
-            completion(.replies(rewound))
+            completion(.replies(rewound), coordinator.readPartitions)
         }.advance()
     }
 }
