@@ -87,12 +87,16 @@ publish: ## publish the images, the charts and dist/ as a release; the release w
 setup: ## install the linters and third-party clients that the targets below need
 	@Tools/setup $(VENV)
 
-lint: setup ## check formatting, generated code, the mutants' patches, scripts and the manual's links
-	swift format lint --strict --parallel --recursive $(FORMATTED)
-	Tools/mutants check
+lint: lint-files test-tools ## check formatting, generated code, the mutants' patches, scripts and the manual's links
+
+lint-files: setup
 	for name in GenerateEtcdWire GenerateKafkaWire; do \
 		Tools/build test --product $$name && .build-test/release/$$name --check || exit; done
+	swift format lint --strict --parallel --recursive $(FORMATTED)
+	Tools/mutants check
 	Tools/lint $(VENV)
+
+test-tools: setup
 	$(PYTHON) -m pytest -q -p no:cacheprovider --timeout 120 Tests/Tools
 
 docs: setup server-under-test ## rewrite the manual's generated tables

@@ -10,8 +10,9 @@ source "$(dirname "${BASH_SOURCE[0]}")/records.sh"
 logs=$(mktemp -d)
 selected=("$@") known=()
 passed=0 failed=0 skipped=0 stale=0
-session=''
-trap '[ -n "$session" ] && end_session "$session"; rm -rf "$logs"' EXIT
+session='' priority=()
+declare -A background=()
+trap 'end_steps; rm -rf "$logs"' EXIT
 trap 'exit 130' INT TERM
 
 # Each step is a session of its own, so that whatever it leaves behind can be found and ended.
@@ -38,6 +39,12 @@ end_session() {
             sleep 0.3
         done
     done
+}
+
+end_steps() {
+    [ ${#background[@]} -eq 0 ] || kill "${background[@]}" 2>/dev/null
+    [ -z "$session" ] || end_session "$session"
+    [ ${#background[@]} -eq 0 ] || wait "${background[@]}"
 }
 
 is_selected() {
@@ -71,7 +78,7 @@ step() {
     fi
     echo "=== $name: $*"
     : >"$log"
-    setsid "$@" </dev/null >"$log" 2>&1 &
+    setsid "${priority[@]}" "$@" </dev/null >"$log" 2>&1 &
     session=$!
     tail -n +1 -s 0.2 -f "$log" --pid="$session" &
     follower=$!
@@ -87,6 +94,37 @@ step() {
     echo "=== $name: $outcome after $((SECONDS - started)) s" | tee -a "$logs/steps"
     [ "$failed" -eq "$failed_before" ] || result=failed
     [ -z "${RECORDS:-}" ] || record "$name" "$fingerprint" "$commit" "$result" $((SECONDS - started))
+}
+
+# Like `step`, but beside the later steps, with the CPU time that they leave. It must have no timed tests.
+background_step() {
+    is_selected "$1" || return 0
+    step_in_subshell "$@" >"$logs/$1.output" 2>&1 &
+    background[$1]=$!
+}
+
+step_in_subshell() {
+    passed=0 failed=0 skipped=0 background=()
+    # Where the kernel schedules by session, a process's nice value counts only within its own.
+    priority=(bash -c 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 "$@"' -)
+    trap end_steps EXIT
+    trap 'exit 130' TERM
+    step "$@"
+    echo "$passed $failed $skipped" >"$logs/$1.counts"
+}
+
+wait_for_background_steps() {
+    local name p f s
+    for name in "${!background[@]}"; do
+        wait "${background[$name]}"
+        cat "$logs/$name.output"
+        if read -r p f s <"$logs/$name.counts"; then
+            passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
+        else
+            fail "$name" "ended without a result"
+        fi
+    done
+    background=()
 }
 
 # skip <name> <reason>
@@ -172,6 +210,7 @@ isolated_step() {
 # Prints the report, whose last line is `N passed, N failed[, N skipped]`, and exits.
 finish() {
     local name section summary
+    wait_for_background_steps
     for name in "${selected[@]}"; do
         [[ " ${known[*]} " == *" $name "* ]] || fail "$name" "unknown step; the steps are: ${known[*]}"
     done

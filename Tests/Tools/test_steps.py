@@ -37,6 +37,31 @@ def test_results_are_added_and_later_steps_still_run(command, code, summary):
     assert verdict(run_steps(f"step first 60 {command}; step second 60 true")) == (code, summary)
 
 
+@pytest.mark.parametrize(
+    ("command", "code", "summary"),
+    [
+        ("echo 3 passed, 0 failed, 1 skipped", 0, "4 passed, 0 failed, 1 skipped"),
+        ("echo 3 passed, 2 failed", 1, "4 passed, 2 failed"),
+        ("false", 1, "1 passed, 1 failed"),
+    ],
+)
+def test_a_background_step_runs_beside_later_ones_and_is_counted(tmp_path, command, code, summary):
+    first = f"sh -c 'until [ -e {tmp_path}/go ]; do sleep 0.1; done; {command}'"
+    steps = f"background_step first 60 {first}; step second 60 touch {tmp_path}/go"
+    assert verdict(run_steps(steps)) == (code, summary)
+
+
+def test_a_background_step_times_out():
+    assert verdict(run_steps("background_step slow 1 sleep 100")) == (1, "0 passed, 1 failed")
+
+
+def test_an_interruption_ends_the_background_steps(tmp_path):
+    lock = tmp_path / "lock"
+    held = f"while flock -n {lock} true; do sleep 0.1; done"
+    assert run_steps(f"background_step a 60 flock {lock} sleep 100; {held}; kill $$").returncode == 130
+    assert subprocess.run(["flock", "--wait", "30", lock, "true"]).returncode == 0
+
+
 def test_a_timeout_fails_even_if_the_step_then_exits_cleanly():
     done = run_steps("""step slow 1 sh -c 'trap "exit 0" TERM; sleep 100 & wait'""")
     assert verdict(done) == (1, "0 passed, 1 failed")
