@@ -31,6 +31,27 @@ import Testing
         #expect(node.streamCompletions.count == 6)
     }
 
+    /// The batch has about 600 bytes, and a sixteenth of the smallest slice may accompany a put.
+    @Test(arguments: [(4_000, [1, 1]), (16_000, [2])])
+    func onlyAFewRecordsShareAnAppendWithAPut(sliceBytes: Int, entryCounts: [Int]) throws {
+        let cluster = ShardCluster(nodes: 1)
+        cluster.createTopic(partitions: 1, replicas: 1, at: 1)
+        let node = cluster[1]
+        let partition = try #require(node.shard.engine.replicas.map(\.id).max())
+        node.shard.engine.journal.boundBulk(to: sliceBytes...sliceBytes)
+        node.isDiskHanging = true
+        cluster.put("k", "v", at: 1, as: 1)
+        cluster.settle()
+        cluster.produce(1, to: partition, at: 1)
+        cluster.put("k", "w", at: 1, as: 2)
+        cluster.settle()
+        (node.isDiskHanging, node.appended) = (false, [])
+        cluster.finishAppend(at: 1)
+        cluster.settle()
+        #expect(node.appended.map(\.entries.count) == entryCounts)
+        #expect(node.appended.first?.entries.last?.group == .defaultKeyspace)
+    }
+
     @Test func aFollowersRepliesCostItNoTurns() {
         let cluster = ShardCluster(nodes: 3)
         cluster.createTopic(partitions: 2, replicas: 3, at: 1)

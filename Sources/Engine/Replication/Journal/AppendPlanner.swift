@@ -41,8 +41,11 @@ struct AppendPlanner {
     }
 
     /// The size up to which the next append takes bulk writes as they come.
+    ///
+    /// They prolong a coordination write in that append, and with it the baseline that slices grow by.
     func directByteCount(hasBacklog: Bool, at now: Instant) -> Int {
-        hasBacklog || isCoordinationActive(at: now) ? slice.smallByteCount : slice.bounds.upperBound
+        if isCoordinationActive(at: now) { return slice.smallByteCount / 4 }
+        return hasBacklog ? slice.smallByteCount : slice.bounds.upperBound
     }
 
     /// The bytes of the backlog that the next append takes; its last write may exceed them.
