@@ -50,12 +50,20 @@ def add_tls_listeners(system, options, node):
         node.command += ["--listener", listener]
 
 
+class TemporarySubject(Subject):
+    def stop(self):
+        # A graceful shutdown waits for leadership transfers, and saves data that is about to be deleted.
+        for node in self.cluster.nodes:
+            node.end(signal.SIGKILL)
+        super().stop()
+
+
 def start(system, nodes, options, *flags, tls=False):
     """A new cluster with default settings, apart from `flags`."""
     flags += ("--shards", "1") if system == "one-shard" else ()
     prepare = partial(add_tls_listeners, system, options) if tls else None
     kind = "etcd" if system == "etcd" else "martlet"
-    return Subject(kind, nodes, flags, options.binaries.get(system), prepare)
+    return TemporarySubject(kind, nodes, flags, options.binaries.get(system), prepare)
 
 
 def evict(folders):

@@ -100,8 +100,8 @@ class Topic:
     def settled_usage(self):
         """The usage once deferred writes have ended, without the idle seconds that show that they have."""
         usage = self.usage()
-        for _ in range(20):
-            time.sleep(3)
+        for _ in range(40):
+            time.sleep(1.5)
             if self.usage()[1] - usage[1] < 1 << 20:
                 break
             usage = self.usage()
@@ -184,8 +184,11 @@ def topic_on(system, options, tls=False):
                 yield topic
         return
 
+    def replicas(name):
+        return harness.find_paths(options.kafka_data, f"{name}-*")
+
     def folders(name):
-        found = list(options.kafka_data.glob(f"**/{name}-*"))
+        found = replicas(name)
         if len(found) != 3 * PARTITIONS:
             raise RuntimeError(f"--kafka-data holds {len(found)} of the {3 * PARTITIONS} replicas of {name}")
         return found
@@ -193,17 +196,26 @@ def topic_on(system, options, tls=False):
     secure = (options.kafka_tls, options.kafka_ca) if tls else None
     with Topic(options.kafka, options.kafka_pids, folders, 3, {"min.insync.replicas": "2"}, secure) as topic:
         yield topic
+    # Brokers delete files in the background, and the next run would first sync gigabytes of them.
+    wait_until(lambda: not replicas(topic.name), 5)
 
 
 def warm_kafka(options):
-    """Mostly small batches: the JIT compiler counts calls, and minutes of bulk writes would fill the disk."""
+    """Mostly small batches: the JIT compiler counts calls, and minutes of bulk writes would fill the disk.
+
+    Kafka is warm once the printed costs have stopped falling.
+    """
     print(f"warming Kafka up for {options.warm_up} s", flush=True)
     end, tls = time.monotonic() + options.warm_up, False
     while (left := end - time.monotonic()) > 0:
         with topic_on("kafka", options, tls) as topic:
-            topic.saturate(f"{min(15, int(left) + 1)}s", batch_bytes=4 << 10)
-            topic.prime()
-            topic.measure_consuming(min(5, left))
+            before = topic.usage()[0]
+            size, _ = topic.saturate(f"{min(15, int(left) + 1)}s", batch_bytes=4 << 10)
+            cost = (topic.usage()[0] - before) / size * 1e9
+            print(f"{cost:.0f} CPU-s/GB in small batches{', TLS' if tls else ''}", flush=True)
+            # A cold broker can take a minute for all of the priming records.
+            topic.saturate(PRIMING_RECORDS // 8 // PRODUCERS)
+            topic.measure_consuming(min(2, left))
         tls = bool(options.kafka_tls) and not tls
 
 

@@ -1,8 +1,9 @@
 """Measures the speed targets beside etcd, Apache Kafka and Valkey: `make bench WHAT=targets`.
 
 One system works at a time, in rotating order, and every part runs once per round. A part's rounds are saved
-in PART.json as they end, and replace those of an earlier run. The table and the chart have the medians of all
-parts in the output folder, so parts can be measured separately, and Ctrl-C loses only the current one.
+in PART.json as they end, and replace those of an earlier run unless `--append` is given. The table and the
+chart have the medians of all parts in the output folder, so parts can be measured separately, and Ctrl-C
+loses only the current one.
 """
 
 import argparse
@@ -51,14 +52,15 @@ def parse_options():
     def pids(text):
         return [int(word) for word in text.replace(",", " ").split()]
 
-    def add_with_variable(flag, text, **more):
+    def add_with_variable(flag, text, default=None, **more):
         variable = flag[2:].upper().replace("-", "_")
-        add(flag, default=os.environ.get(variable) or None, help=f"{text} (${variable})", **more)
+        add(flag, default=os.environ.get(variable) or default, help=f"{text} (${variable})", **more)
 
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
     add_with_variable("--parts", f"some of '{' '.join(PARTS)}'", type=str.split)
     add("--rounds", type=int, default=3)
+    add_with_variable("--append", "add the rounds to the saved ones", action="store_true")
     add("--seconds", type=int, default=10, help="the length of one run")
     add("--no-peers", action="store_true", help="measure only Martlet")
     add("--report", action="store_true", help="measure nothing, and report the saved parts")
@@ -70,7 +72,7 @@ def parse_options():
     add_with_variable("--kafka-data", "a folder that contains their log.dirs", type=Path)
     add_with_variable("--kafka-tls", "HOST:PORT of a TLS listener of theirs")
     add_with_variable("--kafka-ca", "its CA certificate")
-    add("--warm-up", type=int, default=180, help="the seconds of load for Kafka's JIT compiler")
+    add_with_variable("--warm-up", "the seconds of load for Kafka's JIT compiler", default=180, type=int)
     options = parser.parse_args()
     options.parts = list(dict.fromkeys(options.parts or PARTS))
     if unknown := [part for part in options.parts if part not in PARTS]:
@@ -109,19 +111,32 @@ def systems_of(part, options):
     return ["martlet", *peers, *(["older"] if options.older else [])]
 
 
+def earlier_result(part, setup, options):
+    """The result to which this run adds its rounds."""
+    path = options.output / f"{part}.json"
+    if not options.append or not path.exists():
+        return {"rounds": 0, "setup": setup, "figures": {}}
+    result = json.loads(path.read_text())
+    if result["setup"] != setup:
+        raise SystemExit(f"cannot append to {path}: it has '{result['setup']}', and this run has '{setup}'")
+    return result
+
+
 def measure(options):
     hardware = machine()
     versions = {
         system: subprocess.check_output([path, "--version"], text=True).splitlines()[0]
         for system, path in options.binaries.items()
     }
+    results = {}
+    for part in options.parts:
+        used = [versions.get(system, system) for system in systems_of(part, options)]
+        results[part] = earlier_result(part, "; ".join([f"{options.seconds} s", *used, hardware]), options)
     if options.warm_up and any("kafka" in systems_of(part, options) for part in options.parts):
         target_streams.warm_kafka(options)
-    figures = {part: {} for part in options.parts}
-    for turn in range(options.rounds):
-        for part in options.parts:
-            systems = systems_of(part, options)
-            for system in rotated(systems, turn):
+    for _ in range(options.rounds):
+        for part, result in results.items():
+            for system in rotated(systems_of(part, options), result["rounds"]):
                 # Otherwise this run's syncs would wait for the previous run's pages.
                 os.sync()
                 began = time.monotonic()
@@ -129,11 +144,9 @@ def measure(options):
                 values = (f"{name}={number(value)}" for name, value in found.items())
                 print(f"{part}, {system}, {time.monotonic() - began:.0f} s:", *values, flush=True)
                 for name, value in found.items():
-                    figures[part].setdefault(name, {}).setdefault(system, []).append(value)
-            used = [versions[system] for system in systems if system in versions]
-            setup = "; ".join([f"{turn + 1} × {options.seconds} s", *used, hardware])
-            saved = json.dumps({"setup": setup, "figures": figures[part]}, indent=2)
-            (options.output / f"{part}.json").write_text(saved + "\n")
+                    result["figures"].setdefault(name, {}).setdefault(system, []).append(value)
+            result["rounds"] += 1
+            (options.output / f"{part}.json").write_text(json.dumps(result, indent=2) + "\n")
 
 
 def report(folder):
@@ -141,7 +154,7 @@ def report(folder):
     results = {part: json.loads(path.read_text()) for part, path in paths.items() if path.exists()}
     rows, setups = summarize(results), {}
     for part, result in results.items():
-        setups.setdefault(result["setup"], []).append(part)
+        setups.setdefault(f"{result['rounds']} × {result['setup']}", []).append(part)
     lines = [table(rows), "", *(f"- {', '.join(parts)}: {setup}" for setup, parts in setups.items())]
     (folder / "targets.md").write_text("\n".join(lines) + "\n", encoding="utf-8")
     charted = [each for _, summaries in rows for each in summaries if each.target]
