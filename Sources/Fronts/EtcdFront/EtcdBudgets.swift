@@ -46,6 +46,12 @@ public final class EtcdBudgets: Sendable {
         return BudgetLease(byteCount, of: heldResponses, for: holder)
     }
 
+    /// Whether a stream or a watch may begin; these leave an eighth of `calls` to the calls that end.
+    func hasRoomForLongCall(of holder: BudgetHolder) -> Bool {
+        let limit = calls.limit - calls.limit / 8
+        return holder.available(limit: limit, used: calls.used, held: calls.held(by: holder)) > 0
+    }
+
     var memoryGauges: [MemoryGauge] {
         [
             MemoryGauge(.etcdRequests, requests), MemoryGauge(.etcdResponses, responses),

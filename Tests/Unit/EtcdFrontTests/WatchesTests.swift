@@ -185,10 +185,11 @@ import Testing
         let stream = client.open(.watch)
         let request = WatchCreateRequest(key: ByteSlice([UInt8](repeating: 1, count: 100_000)))
         let responses = try (0..<12).flatMap { _ in try watch(client, request, on: stream) }
-        #expect(responses.firstIndex { $0.canceled } == 11)
+        #expect(responses.firstIndex { $0.canceled } == 10)
         let others = (0..<8).map { _ in client.open(.watch) }
         try client.exchange()
         #expect(client.reply(others[7]).status == .unknown)
+        #expect(try client.call(.put, PutRequest(key: "k")).status == .ok)
         client.http.reset(stream, .cancel)
         #expect(try watch(client, request, on: others[0]).map(\.canceled) == [false])
     }

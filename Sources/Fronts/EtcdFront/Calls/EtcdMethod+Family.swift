@@ -66,6 +66,9 @@ extension EtcdMethod {
             || self == .observe
     }
 
+    /// Whether a call may stay open for as long as its client likes.
+    var isLong: Bool { waitsIndefinitely || streamsRequests }
+
     /// Whether a learner serves the method; it serves a range only if that is serializable.
     var isServedByLearner: Bool { self == .range || self == .status || self == .snapshot }
 

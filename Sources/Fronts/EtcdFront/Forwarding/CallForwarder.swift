@@ -123,7 +123,7 @@ final class CallForwarder: CallHandler {
     }
 
     func shutDown(_ call: Call) {
-        guard call.method.streamsRequests || call.method.waitsIndefinitely else { return }
+        guard call.method.isLong else { return }
         calls.end(call, ErrorMapping.stopped)
     }
 

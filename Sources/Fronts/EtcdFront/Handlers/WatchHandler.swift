@@ -172,10 +172,10 @@ final class WatchHandler: CallHandler {
             throw ErrorMapping.throttled
         }
         let byteCount = Limits.watchBytes + request.encodedLength
-        guard let lease = context.budgets.calls.lease(byteCount, for: call.holder) else {
+        guard context.budgets.hasRoomForLongCall(of: call.holder) else {
             throw ErrorMapping.tooManyRequests
         }
-        return (permit, lease)
+        return (permit, BudgetLease(byteCount, of: context.budgets.calls, for: call.holder))
     }
 
     private func register(

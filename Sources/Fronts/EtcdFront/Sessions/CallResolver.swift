@@ -61,9 +61,7 @@ final class CallResolver {
             throw context.gate.rejection(of: .init(method: method)) ?? ErrorMapping.learner
         }
         if method.runsRecipe, recipes >= Limits.recipesPerConnectionMax { throw .tooManyInQueue }
-        if method.waitsIndefinitely || method.streamsRequests,
-            calls >= context.settings.streamCapacity - Limits.streamsReserved
-        {
+        if method.isLong, calls >= context.settings.streamCapacity - Limits.streamsReserved {
             throw GRPCStatus(
                 .resourceExhausted,
                 "martlet: too many streams on this connection: open another, or share a stream"

@@ -345,7 +345,7 @@ extension ClientConnection {
             let holder = charges.admit(
                 call,
                 of: caller,
-                entry.method.policy,
+                entry.method,
                 openCalls: entries.count,
                 isDirect: isDirect
             )

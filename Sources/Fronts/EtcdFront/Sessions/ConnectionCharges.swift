@@ -1,4 +1,5 @@
 internal import MartletController
+internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletModel
 internal import MartletSessions
@@ -70,11 +71,11 @@ final class ConnectionCharges {
     func admit(
         _ call: SlotID,
         of caller: Caller,
-        _ policy: CallPolicy,
+        _ method: EtcdMethod,
         openCalls: Int,
         isDirect: Bool
     ) -> BudgetHolder? {
-        let payer = context.holder(of: caller, policy)
+        let payer = context.holder(of: caller, method.policy)
         if payer != holder, replacesHolder(payer) {
             guard isDirect || slot?.assign(to: payer) == true else {
                 if slot != nil { context.quotas.noteRejectedConnection(.share, of: payer) }
@@ -83,8 +84,10 @@ final class ConnectionCharges {
             unverifiedCall = caller.isClusterIdentity ? nil : call
             move(to: payer)
         }
-        guard openCalls <= Limits.callsAlwaysAdmitted || registry.calls.hasRoom(for: payer)
-        else { return nil }
+        let hasRoom =
+            method.isLong
+            ? context.budgets.hasRoomForLongCall(of: payer) : registry.calls.hasRoom(for: payer)
+        guard hasRoom || openCalls <= Limits.callsAlwaysAdmitted else { return nil }
         registry.calls.add(Limits.callBytes, for: payer)
         return payer
     }
