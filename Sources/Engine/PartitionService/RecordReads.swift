@@ -23,7 +23,15 @@ public enum RecordForm: Sendable, Equatable {
 /// What is looked for among the records that a partition has on disk.
 public enum RecordQuery: Sendable, Equatable {
     /// Whole batches from the one that holds the offset on, all of which end before `end`.
-    case batches(from: Offset, bytesMax: Int, before: Offset, form: RecordForm = .joined)
+    ///
+    /// If the first one is larger than `bytesMax`, it is returned only if it `mayExceed` that.
+    case batches(
+        from: Offset,
+        bytesMax: Int,
+        before: Offset,
+        form: RecordForm = .joined,
+        mayExceed: Bool = true
+    )
 
     /// The first batch with a record at or behind the offset whose latest is not earlier.
     case notBefore(timestamp: Int64, from: Offset)
@@ -38,7 +46,7 @@ public enum RecordQuery: Sendable, Equatable {
     /// The first offset that the query concerns.
     public var start: Offset {
         switch self {
-        case .batches(let offset, _, _, _), .notBefore(_, let offset), .latest(let offset),
+        case .batches(let offset, _, _, _, _), .notBefore(_, let offset), .latest(let offset),
             .extents(let offset, _):
             offset
         }
@@ -146,7 +154,7 @@ public final class RecordReader<Storage: Disk> {
         for query: RecordQuery,
         by reader: SegmentReader<Storage>
     ) -> RecordsFound? {
-        guard case .batches(let offset, let bytesMax, let end, _) = query, offset < end,
+        guard case .batches(let offset, let bytesMax, let end, _, _) = query, offset < end,
             case .copy(let copy)? = try? reader.copy(of: offset..<end, bytesMax: bytesMax),
             let first = copy.batches.first, let last = copy.batches.last
         else { return nil }
@@ -161,10 +169,15 @@ public final class RecordReader<Storage: Disk> {
         by reader: SegmentReader<Storage>
     ) throws(StorageError) -> RecordsFound {
         switch query {
-        case .batches(let offset, let wantedMax, let end, let form):
+        case .batches(let offset, let wantedMax, let end, let form, let mayExceed):
             let mayLeave = form == .fileRegions
             let bytesMax = mayLeave ? min(wantedMax, FileBytes.leftMax) : wantedMax
-            let range = try reader.range(from: offset, bytesMax: bytesMax, before: end)
+            let range = try reader.range(
+                from: offset,
+                bytesMax: bytesMax,
+                before: end,
+                mayExceed: mayExceed
+            )
             guard let range else { return .none }
             // From where it was asked: what lay there may have been compacted away.
             let start = min(offset, range.offsets.lowerBound)

@@ -43,9 +43,9 @@ struct SharedReads {
 extension RecordRead {
     /// Whether the result is valid for a read from the same offset, whose end may have advanced since.
     fileprivate func answers(_ later: RecordRead) -> Bool {
-        guard case .batches(_, let bytesMax, let end, let form) = query,
-            case .batches(_, bytesMax, let laterEnd, form) = later.query
+        guard case .batches(_, let bytesMax, let end, let form, let mayExceed) = query,
+            case .batches(_, bytesMax, let laterEnd, form, let laterMayExceed) = later.query
         else { return false }
-        return end <= laterEnd && segments == later.segments
+        return end <= laterEnd && (mayExceed || !laterMayExceed) && segments == later.segments
     }
 }

@@ -37,10 +37,13 @@ extension SegmentReader {
     /// The range holds whole batches from one segment that end before `end`. It has at least one
     /// batch, otherwise fits `bytesMax`, and may be shorter than that allows. The result is nil if
     /// no batch qualifies. Only partly included blocks have been verified.
+    ///
+    /// Unless it `mayExceed` that limit, the result is nil for a larger batch, and may be for its neighbours.
     public func range(
         from offset: Offset,
         bytesMax: Int,
-        before end: Offset
+        before end: Offset,
+        mayExceed: Bool = true
     ) throws(StorageError) -> SegmentRange? {
         guard let (state, index) = try segment(holding: offset) else { return nil }
         let path = files.path(of: state)
@@ -56,10 +59,13 @@ extension SegmentReader {
             if offset <= start.offset, let last = wholeBlocks(behind: start) {
                 return SegmentRange(in: path, from: start, to: last)
             }
+            // Such a block ends with a batch that cannot fit, and is not worth reading.
+            guard mayExceed || block.byteCount - Limits.blockBytes <= bytesMax else { return nil }
             let batches = try batches(of: block, in: state)
             guard let first = batches.firstIndex(where: { $0.lastOffset >= offset }) else {
                 continue
             }
+            guard mayExceed || batches[first].byteCount <= bytesMax else { return nil }
             start.position += batches[..<first].reduce(0) { $0 + $1.byteCount }
             start.offset = batches[first].baseOffset
             let last =

@@ -25,13 +25,13 @@ import Testing
         try produce(0..<400)
     }
 
-    private func produce(_ times: Range<Int64>) throws {
+    private func produce(_ times: Range<Int64>, to topic: ByteSlice = "orders") throws {
         for number in times {
             var builder = BatchBuilder()
             let value = ByteSlice("\(number)" + String(repeating: "-", count: 900))
             builder.add(key: nil, value: value, timestamp: Self.start + number)
             let answer: ProduceResponse = try client.ask(
-                ProduceRequest(builder.batch, to: "orders"),
+                ProduceRequest(builder.batch, to: topic),
                 version: 9
             )
             try #require(answer.topics.first?.partitions.first?.errorCode == KafkaErrorCode.none)
@@ -98,6 +98,17 @@ import Testing
         }
         #expect(found == Array(0..<400))
         #expect(disk.readCount > 10)
+    }
+
+    @Test(arguments: [(100, [1, 0]), (1_500, [1, 1])] as [(Int32, [Int])])
+    func onlyTheFirstPartitionExceedsItsLimit(bytesMax: Int32, batchCounts: [Int]) throws {
+        try broker.create("other")
+        try produce(0..<100, to: "other")
+        var request = fetch(from: 0, bytesMax: bytesMax)
+        request.topics.append(.init(name: "other", partitions: request.topics[0].partitions))
+        let response: FetchResponse = try client.ask(request, version: 11)
+        let sizes = response.topics.map { $0.partitions[0].records?.count ?? 0 }
+        #expect(sizes.map { $0 / 900 } == batchCounts)
     }
 
     @Test func theSystemSendsThemFromTheirFilesUnlessTheyAreEncrypted() throws {

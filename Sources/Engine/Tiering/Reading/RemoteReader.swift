@@ -1,3 +1,4 @@
+internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
@@ -110,8 +111,11 @@ final class RemoteReader {
     ) throws(RemoteNeed) {
         let (start, end) = (read.query.start, partition.localStartOffset)
         switch read.query {
-        case .batches(_, let bytesMax, _, _):
+        case .batches(_, let bytesMax, _, _, let mayExceed):
             let (found, finished) = try query.batches(from: start, bytesMax: bytesMax)
+            if !mayExceed, case .remoteBatches(let bytes, _, _) = found, bytes.count > bytesMax {
+                return read.completion(.streams(.records(.none)))
+            }
             if read.awaited == nil { context.counters.cacheHits += 1 }
             if let finished { cache.markConsumed(finished) }
             if case .remoteBatches(_, let offsets, _) = found {

@@ -70,7 +70,8 @@ struct FetchAssembler {
                 from: Offset(fetch.wanted.fetchOffset),
                 bytesMax: max(0, room),
                 before: end,
-                form: options.recordForm
+                form: options.recordForm,
+                mayExceed: byteCount == 0
             )
             diskReads.append((group, query))
             segmentVersions[group] = version
