@@ -53,7 +53,7 @@ public enum Limits {
     /// The maximum compactions whose tombstone retention is tracked separately.
     static let compactionMarksMax = 1_000
 
-    /// The keys per compaction pass, at about 50 bytes each; more keys need further passes.
+    /// The keys per compaction pass, at up to 100 bytes each; more keys need further passes.
     public static let keysCompactedMax = 1 << 20
 
     /// The maximum leader epochs retained; at the limit, the older half is dropped.

@@ -12,6 +12,9 @@ public struct SegmentSettings: Sendable, Equatable {
     /// The bytes read per compaction step, which bounds the delay for other disk work.
     public var bytesCompactedAtOnce = Limits.bytesCompactedAtOnce
 
+    /// Lowers the compactor's own limit on the keys of one pass.
+    public var compactedKeysMax = Int.max
+
     /// The most partitions whose active segment stays open between flushes.
     public var filesOpenMax = Limits.filesOpenMax
 

@@ -46,7 +46,7 @@ extension Segments {
         if let active, active.state.baseOffset < end { try seal() }
         return SegmentRewrite(
             of: Array(sealed.prefix { $0.baseOffset < end }),
-            by: Compactor(partition)
+            by: Compactor(partition, keysMax: settings.compactedKeysMax)
         )
     }
 

@@ -25,6 +25,12 @@ public struct KafkaFrontSettings: Sendable, Equatable {
     /// Beyond that, producers get a retriable error.
     public var pendingBatchBytesMax = 256 << 20
 
+    /// The memory of fetch sessions, beyond which consumers are served without one.
+    public var fetchSessionBytesMax = Int.max
+
+    /// Bytes of disk reads that share groups keep for their next acquisitions.
+    public var shareCacheBytesMax = Int.max
+
     /// The time between two retention checks of a node with few partitions.
     public var retentionCheckNanoseconds: UInt64 = 5_000_000_000
 

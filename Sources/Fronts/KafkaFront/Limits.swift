@@ -27,8 +27,9 @@ public enum Limits {
     /// How often a fetch that waits for a linearizable read checks that the partition still has a leader.
     static let confirmationCheckNanoseconds: UInt64 = 100_000_000
 
-    /// Partitions in all fetch sessions of a node; each takes about 250 bytes.
+    /// Partitions in all fetch sessions of a node, and the memory that each is counted for.
     public static let fetchSessionPartitionsMax = 400_000
+    static let fetchSessionPartitionBytes = 512
 
     /// How long a fetch session must be unused before it can be evicted.
     ///

@@ -58,6 +58,20 @@ struct CompactionTests {
         return found
     }
 
+    @Test func aSmallKeyLimitTakesMorePasses() throws {
+        var partition = try partition(rounds: 5)
+        var settings = SegmentSettings.small()
+        settings.compactedKeysMax = 5
+        let segments = try opened(on: disk, settings)
+        _ = try segments.flush(partition)
+        try compact(&partition, before: 50)
+        let passes = try (1...20).first { _ in
+            try segments.compact(partition).compaction == partition.compaction
+        }
+        #expect(try #require(passes) > 1)
+        #expect(try records(of: segments) == (40..<50).map { "\($0) value 4" })
+    }
+
     @Test func onlyTheLastValuesStayAndTheFilesShrink() throws {
         var partition = try partition(rounds: 200)
         let segments = try opened(on: disk)

@@ -45,7 +45,7 @@ public struct Compactor: Sendable {
 
     /// Starts a compaction of remote segments, each of which lists its own aborted transactions.
     public init(_ compaction: Compaction, keysMax: Int = Limits.keysCompactedMax) {
-        self.keysMax = keysMax
+        self.keysMax = min(keysMax, Limits.keysCompactedMax)
         self.compaction = compaction
     }
 

@@ -12,8 +12,8 @@ final class RemoteCompactor: Sendable {
     /// before its end.
     let dirtyStart: Offset
 
-    init(_ compaction: Compaction, after compactedEnd: Offset) {
-        compactor = Mutex(Compactor(compaction))
+    init(_ compaction: Compaction, after compactedEnd: Offset, keysMax: Int = .max) {
+        compactor = Mutex(Compactor(compaction, keysMax: keysMax))
         dirtyStart = compactedEnd + -1
     }
 

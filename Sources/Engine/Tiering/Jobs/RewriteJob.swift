@@ -1,3 +1,4 @@
+internal import MartletGroups
 internal import MartletModel
 internal import MartletStreams
 
@@ -45,7 +46,8 @@ final class RewriteJob {
             before: end,
             tombstonesFor: rules.tombstoneMilliseconds
         )
-        compactor = RemoteCompactor(target, after: remote.compactedEnd)
+        let keysMax = scope.context.settings.compactedKeysMax / scope.context.shard.map.count
+        compactor = RemoteCompactor(target, after: remote.compactedEnd, keysMax: keysMax)
     }
 
     func run() {

@@ -30,7 +30,7 @@ final class HandlerContext {
     var traffic = TrafficTable()
 
     /// The bytes of disk reads that this shard's share groups keep.
-    var shareCacheBytes = BudgetTally(limit: Limits.shareReadCacheBytesMax)
+    var shareCacheBytes: BudgetTally
     private(set) var isShuttingDown = false
 
     /// The time of the latest tick.
@@ -57,6 +57,8 @@ final class HandlerContext {
         shard = environment.shard
         now = environment.clock.now
         router = ShardRouter(environment.routes, shard: shard)
+        let share = shared.settings.shareCacheBytesMax / router.shardCount
+        shareCacheBytes = BudgetTally(limit: min(share, Limits.shareReadCacheBytesMax))
         sessions = SessionRegistry(shared: shared, router: router)
         metadata = MetadataCache(shard: shard, defaults: shared.settings)
     }

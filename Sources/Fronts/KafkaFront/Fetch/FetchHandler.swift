@@ -81,7 +81,10 @@ final class FetchHandler: RequestHandler {
 
     init(context: HandlerContext) {
         self.context = context
-        sessionCache = FetchSessionCache(shardCount: context.router.shardCount)
+        sessionCache = FetchSessionCache(
+            bytesMax: context.shared.settings.fetchSessionBytesMax,
+            shardCount: context.router.shardCount
+        )
     }
 
     var waitingCount: Int { operations.count }

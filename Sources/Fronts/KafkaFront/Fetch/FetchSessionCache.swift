@@ -24,9 +24,10 @@ final class FetchSessionCache {
     /// The number of partitions in all sessions.
     var partitionCount: Int { partitions.used }
 
-    init(shardCount: Int) {
+    init(bytesMax: Int, shardCount: Int) {
         slots = BudgetTally(limit: Int(BrokerLimit.fetchSessions.defaultValue) / shardCount)
-        partitions = BudgetTally(limit: Limits.fetchSessionPartitionsMax / shardCount)
+        let count = bytesMax / Limits.fetchSessionPartitionBytes
+        partitions = BudgetTally(limit: min(count, Limits.fetchSessionPartitionsMax) / shardCount)
     }
 
     var count: Int { sessionsByID.count }
@@ -79,19 +80,18 @@ final class FetchSessionCache {
         return session
     }
 
-    /// Adds a new session if there is room for it and its partitions, evicting one that is unused.
+    /// Adds a new session if there is room for it and its partitions, evicting those that are unused.
     func insert(_ session: FetchSession, partitionCount added: Int) -> Bool {
-        if slots.available(to: session.holder) <= 0,
-            let oldest = sessionsByID.values.min(by: { ($0.lastUsed, $0.id) < ($1.lastUsed, $1.id) }
-            ),
-            oldest.lastUsed + Limits.fetchSessionNanoseconds <= session.lastUsed
+        guard session.id > 0, sessionsByID[session.id] == nil, added > 0, added <= partitions.limit
+        else { return false }
+        while slots.available(to: session.holder) <= 0
+            || partitions.available(to: session.holder) < added
         {
+            let oldest = sessionsByID.values.min { ($0.lastUsed, $0.id) < ($1.lastUsed, $1.id) }
+            guard let oldest, oldest.lastUsed + Limits.fetchSessionNanoseconds <= session.lastUsed
+            else { return false }
             close(oldest)
         }
-        guard session.id > 0, sessionsByID[session.id] == nil, added > 0,
-            slots.available(to: session.holder) > 0,
-            added <= partitions.available(to: session.holder)
-        else { return false }
         sessionsByID[session.id] = session
         slots.add(1, for: session.holder)
         return true

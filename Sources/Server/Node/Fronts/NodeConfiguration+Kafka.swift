@@ -23,6 +23,8 @@ extension NodeConfiguration {
         settings.bufferBytesMax = memory.kafkaBufferBytes
         settings.responseBytesMax = memory.kafkaResponseBytes
         settings.pendingBatchBytesMax = min(settings.pendingBatchBytesMax, memory.kafkaBufferBytes)
+        settings.fetchSessionBytesMax = memory.fetchSessionBytes
+        settings.shareCacheBytesMax = memory.shareCacheBytes
         return KafkaFront.factory(settings: settings, tiering: tiering, schemas: schemas, log: log)
     }
 
@@ -32,6 +34,7 @@ extension NodeConfiguration {
         settings.isStoreShared = objectStore.isShared
         settings.encrypts = wrappingKey != nil
         settings.cacheBytes = recordMemoryBytes / 2
+        settings.compactedKeysMax = memory.compactedKeyCount
         settings.warn = { log.tell(LogRecord(.warn, "tiered storage", [.text("problem", $0)])) }
         if let wrappingKey, let unlocked {
             let keys = ManifestKeys(wrappingKey, unlocked, in: dataDirectory, warn: settings.warn)

@@ -204,6 +204,7 @@ struct RecoveredStorage: Sendable {
         try plan.stored.checkOwner(of: folders, in: id.groupsFolder, is: id)
         var segments = SegmentSettings()
         segments.segmentBytes = plan.layout.segmentBytes
+        segments.compactedKeysMax = plan.configuration.memory.compactedKeyCount / plan.shardCount
         segments.filesOpenMax = Descriptors.budget.withShards(plan.shardCount).openSegments
         thread = SnapshotThread(
             store,
