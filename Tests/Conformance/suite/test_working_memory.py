@@ -19,6 +19,7 @@ from threading import Barrier
 
 import grpc
 import pytest
+from kafka.protocol.consumer import FetchRequest
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
 from exhaust_ports import PausedClient
@@ -26,7 +27,7 @@ from harness import create_topic, rpc
 from harness.admin import AdminAPI
 from harness.values import compact, key, retry, value, wait_for_eviction, write
 from test_key_memory import OPEN_API, status_mib
-from test_repeated_writes import FLAGS, MEMORY_MIB, ask, request
+from test_repeated_writes import FLAGS, MEMORY_MIB, ask, request, succeed
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
 
@@ -236,6 +237,46 @@ def test_a_few_large_puts_into_each_of_many_keyspaces(make_cluster, sizes, uses_
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(fill, clients))
     check_peak(node)
+
+
+def fetch(width, partition_bytes, **fields):
+    topic = FetchRequest.FetchTopic
+    partitions = [
+        topic.FetchPartition(partition=index, fetch_offset=0, partition_max_bytes=partition_bytes)
+        for index in range(width)
+    ]
+    topics = [topic(topic="t", partitions=partitions)]
+    return FetchRequest(version=11, replica_id=-1, max_bytes=50 << 20, topics=topics, **fields)
+
+
+def test_abandoned_fetch_sessions(make_cluster):
+    cluster, width = make_cluster(1, flags=FLAGS), 1_000
+    create_topic(cluster, "t", width)
+    sessions = []
+    for _ in range(300):
+        with cluster.raw_kafka() as connection:
+            sessions.append(connection.call(fetch(width, 1 << 20, session_epoch=0)).session_id)
+    check_peak(cluster.nodes[0])
+    assert sessions[0] and not sessions[-1]
+
+
+def test_fetches_with_a_limit_below_the_size_of_a_batch(make_cluster):
+    cluster, width = make_cluster(1, flags=FLAGS), 250
+    create_topic(cluster, "t", width)
+    with cluster.raw_kafka() as connection:
+        for index in range(width):
+            batch = DefaultRecordBatchBuilder(2, 0, False, -1, -1, -1, 1 << 20)
+            batch.append(0, None, None, LARGE[:900_000], [])
+            succeed(connection, "Produce", acks=-1, index=index, records=bytes(batch.build()))
+        before = read_bytes(cluster.nodes[0])
+        partitions = connection.call(fetch(width, 1_024)).responses[0].partitions
+    assert [bool(each.records) for each in partitions] == [True] + [False] * (width - 1)
+    assert read_bytes(cluster.nodes[0]) - before < 40 << 20
+    check_peak(cluster.nodes[0])
+
+
+def read_bytes(node):
+    return int(Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
 
 
 def expanding_batch(codec):
