@@ -195,27 +195,6 @@ import Testing
         #expect(consumer.front.fetches.sessionCache.partitionCount == 0)
     }
 
-    @Test func idleSessionsMakeRoomForPartitions() throws {
-        var settings = KafkaFrontSettings()
-        settings.fetchSessionBytesMax = 60 * Limits.fetchSessionPartitionBytes
-        let broker = Broker(settings: settings)
-        try broker.create("orders", partitions: 50)
-        let client = Client(broker)
-        func opens(partitions count: Int32) throws -> Bool {
-            let partitions = (0..<count).map { FetchRequest.Partition(index: $0) }
-            var request = FetchRequest(topics: [.init(name: "orders", partitions: partitions)])
-            (request.maxWaitMs, request.sessionEpoch) = (0, 0)
-            let response: FetchResponse = try client.ask(request, version: 11)
-            return response.sessionID != 0
-        }
-        #expect(try [25, 25, 50].map(opens) == [true, true, false])
-        let cache = client.front.fetches.sessionCache
-        let late = Instant(2 * Limits.fetchSessionNanoseconds + 1_000_000_000_000)
-        let session = FetchSession(1, owner: .anonymous, usesTopicIDs: true, now: late)
-        #expect(cache.insert(session, partitionCount: 50))
-        #expect(cache.count == 1)
-    }
-
     @Test func whoHasNoRoomForASessionSaysEverythingEachTime() throws {
         let cache = FetchSessionCache(bytesMax: .max, shardCount: 1)
         func insert(_ id: Int32, partitions: Int = 1, at now: Instant) -> Bool {
@@ -233,6 +212,29 @@ import Testing
         #expect(insert(5_000, at: Instant(Limits.fetchSessionNanoseconds)))
         #expect(cache[1, .anonymous] != nil)
         #expect(cache[2, .anonymous] == nil)
+    }
+}
+
+@Suite struct FetchSessionBudgetTests {
+    @Test func idleSessionsMakeRoomForPartitions() throws {
+        var settings = KafkaFrontSettings()
+        settings.fetchSessionBytesMax = 60 * Limits.fetchSessionPartitionBytes
+        let broker = Broker(settings: settings)
+        try broker.create("orders", partitions: 50)
+        let client = Client(broker)
+        func opens(partitions count: Int32) throws -> Bool {
+            let partitions = (0..<count).map { FetchRequest.Partition(index: $0) }
+            var request = FetchRequest(topics: [.init(name: "orders", partitions: partitions)])
+            (request.maxWaitMs, request.sessionEpoch) = (0, 0)
+            let response: FetchResponse = try client.ask(request, version: 11)
+            return response.sessionID != 0
+        }
+        #expect(try [25, 25, 50].map(opens) == [true, true, false])
+        let cache = client.front.fetches.sessionCache
+        let late = Instant(2 * Limits.fetchSessionNanoseconds)
+        let session = FetchSession(.max, owner: .anonymous, usesTopicIDs: true, now: late)
+        #expect(cache.insert(session, partitionCount: 50))
+        #expect(cache.count == 1)
     }
 }
 
