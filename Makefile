@@ -111,7 +111,7 @@ format: ## format every Swift file in place
 conformance: setup server-under-test ## third-party clients against real nodes: PART=scripts or suite, MARK=faults, FILTER=backup
 	$(if $(filter-out suite $(if $(MARK)$(FILTER),,scripts),$(PART)),$(error PART is suite, or scripts without MARK and FILTER))
 ifeq ($(filter-out scripts,$(PART))$(MARK)$(FILTER),)
-	$(UNDER_TEST) $(PYTHON) Tests/Conformance/run.py --jobs $(or $(JOBS),4) --operations $(if $(FULL_TESTS),3000,1000 --short)
+	$(UNDER_TEST) $(PYTHON) Tests/Conformance/run.py --jobs $(or $(JOBS),4) --operations $(if $(FULL_TESTS),3000,500 --short)
 endif
 ifneq ($(PART),scripts)
 	Tools/build test --build-tests

@@ -110,9 +110,10 @@ PARTS = {
 
 # Long variants of features that another part or the pytest suite also tests; --short leaves them out.
 LONG_PARTS = {
-    "auth-clients", "auth-random", "command-line", "etcdctl-auth", "etcdctl-check",
-    "etcdctl-sessions", "kafka-advertised", "kafka-bank", "kafka-kills", "kafka-logins",
-    "kafka-moves", "kafka-segments", "load", "metrics", "python-asyncio", "streams", "tls",
+    "auth-clients", "auth-random", "command-line", "damage", "etcdctl-auth", "etcdctl-check",
+    "etcdctl-sessions", "kafka-advertised", "kafka-bad-requests", "kafka-bank", "kafka-kills",
+    "kafka-logins", "kafka-moves", "kafka-segments", "load", "membership", "metrics",
+    "python-asyncio", "streams", "tls",
 }
 
 

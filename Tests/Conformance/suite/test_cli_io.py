@@ -50,6 +50,7 @@ def assert_unwritten(cluster, redirection, code, *words):
 
 
 @broken_outputs
+@pytest.mark.long
 def test_unwritten_records_stay_in_their_group_and_queue(cluster, name, redirection, code):
     create_topic(cluster, name, 1)
     produce(cluster, name, [b"record"] * 20)

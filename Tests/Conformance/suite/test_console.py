@@ -853,6 +853,7 @@ def test_diffs_reproduce_both_texts(console):
         "/keyspaces/default", "/tenants", "/tenants/acme", "/users", "/acls", "/audit", "/backups",
     ],
 )  # fmt: skip
+@pytest.mark.long
 def test_pages_are_accessible_and_fit_a_phone(console, acme, route):
     console.open(route)
     expect(console.main.get_by_role("alert")).to_have_count(0)

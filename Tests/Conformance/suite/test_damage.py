@@ -164,6 +164,7 @@ def test_lost_snapshots_are_fetched_without_a_quorum(make_cluster):
     assert values(cluster, "orders") == [*records, b"new"]
 
 
+@pytest.mark.long
 def test_no_node_is_safe_to_stop_while_another_needs_its_records(make_cluster):
     cluster = make_cluster(3, flags=FLAGS)
     damaged, other, _ = cluster.nodes

@@ -110,6 +110,7 @@ def files_under(folder):
 
 
 @needs_root
+@pytest.mark.long
 def test_debian_package_serves_and_keeps_its_data_through_a_purge(deb, root):
     dpkg(root, "--install", deb)
     with running_service(root, "/usr") as network:
@@ -130,6 +131,7 @@ def test_debian_package_serves_and_keeps_its_data_through_a_purge(deb, root):
 
 
 @needs_root
+@pytest.mark.long
 def test_tarball_serves(unpacked, root):
     run(unpacked / "install", env={"DESTDIR": str(root.path)})
     run("systemd-sysusers", f"--root={root.path}")

@@ -66,6 +66,7 @@ def test_creations_beyond_the_smallest_node_are_rejected(uneven, name):
     assert [message.value() for message in consume(uneven, name)] == [b"still writable"]
 
 
+@pytest.mark.long
 def test_a_node_with_more_replicas_than_fit_starts_and_warns(make_cluster):
     cluster = make_cluster(1)
     node = cluster.nodes[0]

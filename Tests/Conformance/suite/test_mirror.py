@@ -36,6 +36,7 @@ link, regions, tenant = shared.link, shared.regions, shared.tenant
 east, west, operator = shared.east, shared.west, shared.operator
 
 
+@pytest.mark.long
 def test_the_guide_to_failover(operator, link, east, west):
     create_topic(east, "orders", 2)
     compaction = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}

@@ -5,6 +5,7 @@ import subprocess
 import threading
 from contextlib import ExitStack, closing
 
+import pytest
 from confluent_kafka import Consumer, KafkaException
 from confluent_kafka.admin import AdminClient
 
@@ -68,6 +69,7 @@ class Librdkafka:
             thread.join()
 
 
+@pytest.mark.long
 def test_a_group_is_shared_with_java_and_librdkafka_whichever_leads(tenants, java, name, tmp_path):
     account = tenants.root
     admin = AdminClient(account.kafka_config())

@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from harness.cluster import PASSWORD, USER
 from harness.etcd import etcd_program
 from harness.oidc import SigningKey, key_set, oidc_flags
@@ -25,6 +27,7 @@ def skipped(output):
     return set(re.findall(r"Test (\w+)\(\) skipped", output))
 
 
+@pytest.mark.long
 def test_against_etcd(tmp_path, monkeypatch):
     monkeypatch.setenv("ETCD_BCRYPT_COST", "4")
     with RealEtcd(tmp_path) as etcd:

@@ -49,6 +49,7 @@ def test_the_swift_tests_pass_with_a_node_down(tenants):
     run_swift_tests("(ProducerTests|ProducerTransactionTests|StreamsAdminTests)/(?!.*Timeout)", tenants.acme)
 
 
+@pytest.mark.long
 def test_java_and_librdkafka_read_every_codec_and_place_keys_alike(tenants, java, name):
     create_topic(tenants.acme, name, partitions=7)
     scenario("writeKeysWithEveryCodec", tenants.acme, name)

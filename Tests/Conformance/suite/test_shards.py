@@ -49,6 +49,7 @@ def single_node(make_cluster, shards):
     return cluster, cluster.nodes[0]
 
 
+@pytest.mark.long
 def test_nodes_with_different_shard_counts_form_a_cluster(make_cluster, name):
     cluster = make_cluster(3, secured=True, start=False)
     for node, count in zip(cluster.nodes, (3, 2, 1), strict=True):
@@ -158,6 +159,7 @@ def test_a_stored_directory_with_several_shards_opens_whole(make_cluster):
 
 
 @pytest.mark.parametrize("fault", ["rolled back", "missing", "exchanged"])
+@pytest.mark.long
 def test_one_wrong_journal_is_detected_without_peers(make_cluster, fault):
     cluster, node = single_node(make_cluster, 3)
     first, second = node.data / "shard-1" / "journal", node.data / "shard-2" / "journal"

@@ -54,6 +54,7 @@ def test_librdkafka_is_denied_until_it_has_an_acl(tenants, admins, name):
     )
 
 
+@pytest.mark.long
 def test_java_client(tenants, admins, java):
     for name, admin in admins.items():
         reader = tenants.create_user(f"{name}/reader")
