@@ -113,6 +113,17 @@ struct RemoteLogTests {
         #expect(!deleted.isEmpty)
     }
 
+    @Test func keysThatAreLearnedAgainDoNotStopACompaction() throws {
+        var partition = Partition()
+        for key in ["a", "b", "c", "d"] as [ByteSlice] { try partition.add(key: key, value: "1") }
+        let built = BuiltSegment(partition.batches)
+        let target = Compaction(end: Offset(4), tombstonesEnd: .zero)
+        let compactor = RemoteCompactor(target, after: Offset(1), keysMax: 1)
+        let index = try built.index()
+        _ = try built.blocks().allSatisfy { compactor.learn($0, index) }
+        #expect(compactor.compaction.end == Offset(2))
+    }
+
     @Test func compactionDropsATombstoneOnlyWithTheOlderValues() throws {
         var partition = Partition()
         let records: [(ByteSlice, ByteSlice?)] = [
