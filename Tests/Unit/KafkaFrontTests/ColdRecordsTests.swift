@@ -100,10 +100,15 @@ import Testing
         #expect(disk.readCount > 10)
     }
 
-    @Test(arguments: [(100, [1, 0]), (1_500, [1, 1])] as [(Int32, [Int])])
-    func onlyTheFirstPartitionExceedsItsLimit(bytesMax: Int32, batchCounts: [Int]) throws {
+    @Test(arguments: [(100, [1, 0]), (1_500, [1, 1]), (100, [0, 1])] as [(Int32, [Int])])
+    func onlyTheFirstPartitionWithRecordsExceedsItsLimit(bytesMax: Int32, batchCounts: [Int]) throws
+    {
         try broker.create("other")
         try produce(0..<100, to: "other")
+        if batchCounts[0] == 0 {
+            // Only the first topic's segment is that large.
+            try disk.damageSegments { if $0.count > 200_000 { $0 = Data(count: $0.count) } }
+        }
         var request = fetch(from: 0, bytesMax: bytesMax)
         request.topics.append(.init(name: "other", partitions: request.topics[0].partitions))
         let response: FetchResponse = try client.ask(request, version: 11)

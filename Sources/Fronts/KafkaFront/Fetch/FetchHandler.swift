@@ -394,29 +394,12 @@ final class FetchHandler: RequestHandler {
         let reads = assembled.diskReads.once { $0.group }
         operation.options.segmentVersions = assembled.segmentVersions
         context.sessions[client]?.reserve(reserved)
-        let results = ResultCollector<CompletionResult>(count: reads.count) { [self] results in
+        DiskRound(reads, context: context) { [self] readsByGroup in
             guard let session = context.sessions[client] else { return }
             session.reserve(-reserved)
-            var readsByGroup: [GroupID: Result<RecordsFound, PartitionError>] = [:]
-            for (read, result) in zip(reads, results) {
-                switch result {
-                case .streams(.records(let records)): readsByGroup[read.group] = .success(records)
-                case .refused(.groupDamaged):
-                    readsByGroup[read.group] = .failure(PartitionError(.kafkaStorageError))
-                // The client fetches again what was not read.
-                default: break
-                }
-            }
             operation.options.diskReads = readsByGroup
             read(operation)
-        }
-        for (slot, (group, query)) in reads.enumerated() {
-            context.router.call(context.router.owner(of: group)) { front, completion in
-                front.context.readRecords(query, of: group, completion: completion)
-            } completion: {
-                results.set($0, at: slot)
-            }
-        }
+        }.start()
     }
 }
 

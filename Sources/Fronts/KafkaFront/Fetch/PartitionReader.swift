@@ -205,6 +205,7 @@ final class PartitionReader: RequestHandler {
             read = try partition.read(from: offset, bytesMax: room, isolation: options.isolation)
         } catch .notInMemory {
             let end = partition.end(for: options.isolation)
+            guard offset < end else { return }
             let version = SegmentVersion(of: group, on: context.shard)
             guard let diskReads = options.diskReads else {
                 result.content = .onDisk(end: end, version)
