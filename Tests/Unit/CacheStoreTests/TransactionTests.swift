@@ -156,6 +156,18 @@ private final class Cluster: CoordinatorContext {
         return finished.last?.outcome
     }
 
+    func expireLocksBeforeTheirRelease() throws {
+        while let action = network.first?.batch.lock?.action, action != .finish, action != .release
+        {
+            try step()
+        }
+        for _ in 0..<2 {
+            now = now + LockTable.graceNanoseconds
+            for node in 0..<3 { expireLocks(on: node, alive: []) }
+        }
+        while !network.isEmpty { try step() }
+    }
+
     /// The values of the keys that exist.
     func values(of names: [String]) -> [ByteSlice] {
         names.compactMap { name in
@@ -453,6 +465,15 @@ private final class Cluster: CoordinatorContext {
             }
         }
         #expect(unknownCount > 0)
+    }
+
+    @Test func aLockThatExpiresAfterItsConfirmationIsNoticed() throws {
+        let cluster = try filled()
+        cluster.start(transaction(0, value: "new"))
+        cluster.passDeadline()
+        try cluster.expireLocksBeforeTheirRelease()
+        #expect(cluster.values(of: keys).count < keys.count)
+        #expect(cluster.finished.last?.outcome == .unknown)
     }
 
     @Test(arguments: ["eval", "eval_ro"])

@@ -248,7 +248,10 @@ public final class Coordinator {
             if workspace != nil, let error = exchange.firstError { throw error }
             if hasWritten, let rejection = exchange.rejection { throw rejection }
             finish(.replies(checks.map { _ in .passedCheck } + (workspace?.replies ?? replies())))
-        case .aborting(let outcome): finish(outcome)
+        case .aborting(let outcome):
+            guard !keysAtRisk.isEmpty else { return finish(outcome) }
+            // A lock can still expire between its confirmation and a plain release.
+            exchange = confirmationOfLocks(as: .finish)
         }
     }
 
