@@ -1,3 +1,4 @@
+internal import MartletBytes
 public import MartletRESPWire
 
 extension Command {
@@ -69,5 +70,15 @@ extension Command {
             throw CommandError("ERR Number of keys can't be greater than number of args")
         }
         return index + 1..<index + 1 + count
+    }
+}
+
+extension Request {
+    /// Throws if no store would take one of the keys or values; the command is then not split at all.
+    public func checkSizes(hasValues: Bool) throws(CommandError) {
+        for index in stride(from: 1, to: count, by: hasValues ? 2 : 1) {
+            guard self[index].count <= CacheKey.bytesMax else { throw .keyTooLarge }
+            if hasValues, self[index + 1].count > Store.valueBytesMax { throw .stringTooLarge }
+        }
     }
 }

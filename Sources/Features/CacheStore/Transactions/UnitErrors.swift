@@ -1,7 +1,5 @@
-internal import MartletBytes
-public import MartletRESPWire
-
-// The errors that concern a whole unit. Nodes tell them from those of single commands by their text.
+// The errors that concern a whole unit. Released nodes send them to their peers as text, so the phrases below are
+// part of the peer protocol, and `UnitErrorTests` pins them.
 extension CommandError {
     private static let rejectionSubject = "the prefix's keyspace "
     private static let sizeReason = "request is too large"
@@ -43,15 +41,5 @@ extension CommandError {
         return CommandError(
             "CLUSTERDOWN a part of the command failed (\(text)), and the rest \(Self.unknownEnding)"
         )
-    }
-}
-
-extension Request {
-    /// Throws if no store would take one of the keys or values; the command is then not split at all.
-    public func checkSizes(hasValues: Bool) throws(CommandError) {
-        for index in stride(from: 1, to: count, by: hasValues ? 2 : 1) {
-            guard self[index].count <= CacheKey.bytesMax else { throw .keyTooLarge }
-            if hasValues, self[index + 1].count > Store.valueBytesMax { throw .stringTooLarge }
-        }
     }
 }
