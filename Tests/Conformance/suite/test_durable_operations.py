@@ -145,6 +145,60 @@ def test_a_prefix_is_created_backed_up_removed_and_restored(make_cluster):
     assert_filled(cache)
 
 
+def assert_rules_are_read_only(api, etcd):
+    """Tries every call that changes keys."""
+    key = b"prefixes/orders:"
+    put, delete = rpc.PutRequest(key=key, value=b"{"), rpc.DeleteRangeRequest(key=b"\0", range_end=b"\0")
+    shadow = json.dumps({"prefix": "o", "mode": "write-through", "keyspace": "default"}).encode()
+    nested = rpc.TxnRequest(success=[rpc.RequestOp(request_delete_range=delete)])
+    named = rpc.PutRequest(key=key).SerializeToString()
+    recipes = ["v3lockpb.Lock/Lock", "v3lockpb.Lock/Unlock"]
+    recipes += [f"v3electionpb.Election/{name}" for name in ("Campaign", "Proclaim", "Resign")]
+    for call, request in [
+        (etcd.kv.Put, put),
+        (etcd.kv.Put, rpc.PutRequest(key=b"prefixes/o", value=shadow)),
+        (etcd.kv.DeleteRange, delete),
+        (etcd.kv.Txn, rpc.TxnRequest(success=[rpc.RequestOp(request_put=put)])),
+        (etcd.kv.Txn, rpc.TxnRequest(success=[rpc.RequestOp(request_txn=nested)])),
+        *[(etcd.channel.unary_unary(f"/{method}"), named) for method in recipes],
+    ]:
+        with pytest.raises(grpc.RpcError, match="martlet cache prefix set"):
+            call(request, metadata=etcd.metadata, timeout=60)
+    route = "keyspaces/__martlet_cache/key"
+    assert api.status("PUT", route, {"value": {"data": "{"}}, key=key.decode()) == 409
+    assert api.status("DELETE", route, key=key.decode(), accept="service-state") == 409
+    read = rpc.TxnRequest(success=[rpc.RequestOp(request_range=rpc.RangeRequest(key=key))])
+    assert b"durable" in etcd.kv.Txn(read).responses[0].response_range.kvs[0].value
+
+
+def test_a_direct_write_never_makes_a_prefix_volatile(make_cluster):
+    cluster = start_open(make_cluster(1, start=False))
+    api, cache = api_of(cluster), cache_of(cluster.nodes[0])
+    backed, durable = {"mode": "write-through", "keyspace": "default"}, {"mode": "durable", "partitions": 1}
+    wait_until(lambda: api.status("PUT", "cache/prefix", backed, prefix="b:") == 200, "the prefix")
+    cache.set("b:1", "stored")
+    etcd = cluster.etcd(keyspace="__martlet_cache")
+    etcd.kv.Put(rpc.PutRequest(key=b"prefixes/b:", value=b"{"))
+    assert [each["keyspace"] for each in api.items("cache/prefixes")] == ["__invalid_rule"]
+    # A change returns once all nodes have the latest rules.
+    api.put("cache/prefix", durable, prefix="orders:")
+    with pytest.raises(redis.RedisError, match="__invalid_rule"):
+        cache.set("b:1", "lost")
+    api.put("cache/prefix", backed, prefix="b:")
+    assert cache.get("b:1") == b"stored"
+
+    fill(cache)
+    assert_rules_are_read_only(api, etcd)
+    api.put("cache/prefix", durable | {"clearable": True}, prefix="orders:")
+    assert_filled(cache)
+
+
+@long
+def test_not_even_an_admin_writes_durable_rules_directly(owner):
+    make_durable(owner, partitions=1)
+    assert_rules_are_read_only(AdminAPI.of(owner), owner.etcd(keyspace="__martlet_cache"))
+
+
 @long
 def test_a_prefix_of_one_node_spreads_over_a_growing_cluster(make_cluster):
     cluster = start_open(make_cluster(1, start=False))
@@ -177,7 +231,8 @@ def test_settings_change_in_place_and_are_shown(tenants, tenant, owner):
     assert all("quota_bytes" not in row for row in partitions(api))
     assert "are kept" in cache_cli(owner, "flush", "--dry-run").stderr
     for command in (("prefix", "list"), ("status",)):
-        assert re.search(r"orders: .* 3 .*B +3 replicas; regions eu,us", cache_cli(owner, *command).stdout)
+        shown = cache_cli(owner, *command).stdout
+        assert re.search(r"orders: .* 3 .*B +up to 3 replicas; regions eu,us", shown)
 
     second = make_durable(owner, "--clearable", "--unset", "leader-region")
     assert second == first | {"clearable": True, "leader_region": None}

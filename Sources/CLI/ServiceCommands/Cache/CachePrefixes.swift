@@ -321,6 +321,8 @@ extension CachePrefixStatus {
     private var placement: String {
         var policy = settings.policy
         policy.replicas = settings.replicas ?? 0
-        return policy.text ?? "-"
+        // The default also stands for one replica on each node of a smaller cluster.
+        let isDefault = settings.replicas == CachePrefixResource.defaultReplicas
+        return policy.text.map { isDefault ? "up to " + $0 : $0 } ?? "-"
     }
 }

@@ -14,7 +14,7 @@ struct CacheRuleMerger: Sendable {
     private let tenant: BackupCatalog.Tenant
     private let record: TenantRecord
 
-    /// Nil unless it is the cache's keyspace of a tenant that has partitions.
+    /// Nil unless it is the cache's keyspace; a tenant can get its first durable prefix at any time.
     init?(
         _ restorer: Restorer,
         _ keyspace: BackupCatalog.Keyspace,
@@ -23,9 +23,7 @@ struct CacheRuleMerger: Sendable {
     ) {
         guard keyspace.name == SystemKeyspaceName.cache.rawValue,
             let record = image.tenancy[name: tenant.name],
-            image.keyspaces(of: record, includingDeleted: true).contains(where: {
-                $0.partition != nil
-            })
+            image.keyspace(named: record.qualify(keyspace.name)) != nil
         else { return nil }
         (self.restorer, self.keyspace, self.tenant, self.record) = (
             restorer, keyspace, tenant, record

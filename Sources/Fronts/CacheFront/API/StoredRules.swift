@@ -92,7 +92,8 @@ struct StoredRules: Sendable {
                 try await [Self.write(rule, to: PrefixRule.storedPrefix + prefix)]
                 + removalRecords(from: old, to: rule, in: snapshot.view)
             // A full storage quota must not keep a tenant from deleting or restoring its data.
-            let isMetered = isOwn && rule?.id == old?.id
+            // The keyspace could not tell an anonymous caller's write from a direct one.
+            let isMetered = isOwn && rule?.id == old?.id && !caller.identity.isAnonymous
             let response = try await views.keyspace.write(
                 as: isMetered ? caller.identity : .maintenance(in: tenant.id),
                 from: caller.host

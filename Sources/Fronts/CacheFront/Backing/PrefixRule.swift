@@ -40,6 +40,20 @@ struct PrefixRule: Sendable, Equatable, Codable {
     var partitions: Int?
     var id: String?
 
+    /// Stands in for a stored rule that is invalid, so that its keys are rejected instead of being volatile.
+    ///
+    /// No keyspace can have its keyspace's name. Nil if no backed prefix is stored under this key.
+    fileprivate static func invalid(at key: ByteSlice) -> PrefixRule? {
+        guard key.hasPrefix(ByteSlice(storedPrefix)),
+            let prefix = String(
+                validating: key.array.dropFirst(storedPrefix.utf8.count),
+                as: UTF8.self
+            ),
+            (1...Limits.prefixBytes).contains(prefix.utf8.count)
+        else { return nil }
+        return PrefixRule(prefix: prefix, mode: .writeThrough, keyspace: "__invalid_rule")
+    }
+
     var compacts: Bool { compact == true }
     var clears: Bool { clearable == true }
 
@@ -98,16 +112,17 @@ struct PrefixView: KeyspaceView {
     /// The former rules of durable prefixes, whose partitions may still be in the trash.
     var removed: [PrefixRule] { trashed.valuesByKey }
 
-    /// Sorted by prefix; of rules that overlap, which only a direct write can store, the first counts.
+    /// Sorted by prefix; of rules that overlap, which only a direct write can store, the first valid one counts.
     var rules: [PrefixRule] {
+        let all = stored.valuesByKey
         var rules: [PrefixRule] = []
-        for (_, rule) in stored.sorted(by: { $0.key < $1.key })
-        where rules.last?.overlaps(rule.prefix) != true
-            && rules.count < CachePrefixResource.countMax
+        for rule in all.filter({ $0.problem == nil }) + all.filter({ $0.problem != nil })
+        where rules.count < CachePrefixResource.countMax
+            && !rules.contains(where: { $0.overlaps(rule.prefix) })
         {
             rules.append(rule)
         }
-        return rules
+        return rules.sorted { ByteSlice($0.prefix) < ByteSlice($1.prefix) }
     }
 
     mutating func put(_ entry: KeyValue) {
@@ -116,7 +131,7 @@ struct PrefixView: KeyspaceView {
         let isValid = rule.map {
             $0.problem == nil && entry.key == ByteSlice(PrefixRule.storedPrefix + $0.prefix)
         }
-        stored[entry.key.compacted] = isValid == true ? rule : nil
+        stored[entry.key.compacted] = isValid == true ? rule : .invalid(at: entry.key)
         let isRemoved = rule.map {
             $0.durable != nil && entry.key == ByteSlice(PrefixRule.removedPrefix + ($0.id ?? ""))
         }

@@ -77,15 +77,6 @@ extension EtcdMethod {
     /// Whether the method administers a keyspace's users and roles.
     var changesUsers: Bool { family == .auth || self == .importKeyspace }
 
-    /// Whether the method changes a keyspace or follows its history, which a durable partition does not allow.
-    var isBarredFromPartitions: Bool {
-        guard case .keyspace(let rights) = policy else { return false }
-        switch self {
-        case .txn, .compact, .watch, .readHistory, .observe: return true
-        default: return rights.contains(.write) || changesUsers && self != .authStatus
-        }
-    }
-
     /// Whether a cluster admin may select another tenant's keyspace, as `TENANT/KEYSPACE`.
     var acceptsTenantPrefix: Bool { self == .importKeyspace }
 

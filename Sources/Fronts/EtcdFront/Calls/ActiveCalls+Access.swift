@@ -141,8 +141,13 @@ extension ActiveCalls {
         }
     }
 
-    /// Fails a provisional write without a leader, which could commit before the metadata has caught up.
+    /// Fails a write that must not reach the log, and returns false.
     func mayPropose(_ call: Call) -> Bool {
+        if let status = DurableGuard(shard: context.shard).rejection(ofProposing: call) {
+            end(call, status)
+            return false
+        }
+        // A provisional write without a leader could commit before the metadata has caught up.
         guard call.isProvisional, !context.gate.wasCurrent, !context.hasLeader(call.group) else {
             return true
         }

@@ -116,8 +116,8 @@ final class CallDispatcher {
             return nil
         }
         guard head.method.right == .rootOfCluster || calls.authorize(call) else { return nil }
-        if isBarredFromPartition(call) {
-            calls.end(call, Self.partitionIsReadOnly)
+        if let status = DurableGuard(shard: context.shard).rejection(ofOpening: call) {
+            calls.end(call, status)
             return nil
         }
         if !context.hasLeader(head.group), metadata.requiresLeader, resumption == nil,
@@ -357,18 +357,6 @@ final class CallDispatcher {
 
     private func handler(of call: Call) -> any CallHandler {
         call.role == .forwarding ? forwarder : handlers[Int(call.method.rawValue)]
-    }
-
-    private static let partitionIsReadOnly = GRPCStatus(
-        .failedPrecondition,
-        "martlet: the keyspace is a partition of a durable cache prefix: use its keys through the cache"
-    )
-
-    /// Only a restore may change a partition's rows behind its leader's back.
-    private func isBarredFromPartition(_ call: Call) -> Bool {
-        call.group != .defaultKeyspace && call.method.isBarredFromPartitions
-            && !call.request.identity.has(.restore)
-            && context.shard.metadata?.keyspace(of: call.group)?.partition != nil
     }
 
     /// Only the client's own node can tell a direct write to a system keyspace from a service's.

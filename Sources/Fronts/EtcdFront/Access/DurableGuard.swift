@@ -1,0 +1,62 @@
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletHTTP2Wire
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletSessions
+
+/// Keeps etcd's clients from changing the partitions and the rules of durable cache prefixes (ADR 114).
+struct DurableGuard {
+    private static let partitionIsReadOnly = GRPCStatus(
+        .failedPrecondition,
+        "martlet: the keyspace is a partition of a durable cache prefix: use its keys through the cache"
+    )
+    private static let rulesAreReadOnly = GRPCStatus(
+        .failedPrecondition,
+        "martlet: the keyspace defines a durable cache prefix: change it with 'martlet cache prefix set'"
+    )
+
+    let shard: Shard
+
+    /// Only a restore may change a partition's rows behind its leader's back.
+    func rejection(ofOpening call: Call) -> GRPCStatus? {
+        let isBarred =
+            call.group != .defaultKeyspace && call.method.isBarredFromPartitions
+            && !call.request.identity.has(.restore)
+            && shard.metadata?.keyspace(of: call.group)?.partition != nil
+        return isBarred ? Self.partitionIsReadOnly : nil
+    }
+
+    /// Without its rule, a prefix would be volatile and lose the writes that follow.
+    ///
+    /// A mirror's target takes only the mirror's writes, and has the rules of its source.
+    func rejection(ofProposing call: Call) -> GRPCStatus? {
+        let rules = SystemKeyspaceName.cache.rawValue
+        guard call.group != .defaultKeyspace, let image = shard.metadata,
+            let name = image.keyspace(of: call.group)?.name, name.hasSuffix(rules),
+            call.method.changesKeys, !call.request.identity.isJob, !call.request.identity.isService,
+            shard.keyspace(call.group)?.keyspace.isMirror != true,
+            let tenant = image.tenancy.owner(of: name),
+            image.keyspaces(of: tenant).contains(where: { $0.partition != nil })
+        else { return nil }
+        return Self.rulesAreReadOnly
+    }
+}
+
+extension EtcdMethod {
+    /// Whether the method changes a keyspace or follows its history, which a durable partition does not allow.
+    fileprivate var isBarredFromPartitions: Bool {
+        guard case .keyspace(let rights) = policy else { return false }
+        switch self {
+        case .txn, .compact, .watch, .readHistory, .observe: return true
+        default: return rights.contains(.write) || changesUsers && self != .authStatus
+        }
+    }
+
+    /// A client can import only into a keyspace without keys.
+    fileprivate var changesKeys: Bool {
+        guard case .keyspace(let rights) = policy, self != .importKeyspace else { return false }
+        return self == .txn || rights.contains(.write)
+    }
+}
