@@ -17,7 +17,7 @@ struct EntityTag: Sendable, Equatable {
         }.joined()
     }
 
-    /// Whether an `If-None-Match` header lists the tag; some OFREP providers drop the quotes.
+    /// Whether a conditional header lists the tag; some OFREP providers drop the quotes.
     func isListed(in header: String?) -> Bool {
         (header ?? "").split { ", \t\"".contains($0) }.contains { $0 == opaque }
     }

@@ -51,14 +51,14 @@ struct FlagChangeRoutes: Sendable {
         let query = ["if_version"] + Consent.parameters
         table.add(.delete, "flag-sets/{name}", query: query) { request, caller in
             let name = try caller.flagSet(request.path(), toBeUsedFor: .delete)
-            let expected = try request.integer("if_version", in: 0...APILimits.integerMax)
+            let condition = try ChangeCondition(request)
             if try Consent(request).isDryRun {
                 return try .plan(
-                    await store.planDeletion(of: name, expectedVersion: expected, for: caller)
+                    await store.planDeletion(of: name, if: condition, for: caller)
                 )
             }
             do {
-                try await store.delete(name, expectedVersion: expected, for: caller)
+                try await store.delete(name, if: condition, for: caller)
             } catch {
                 throw record(error, of: "DeleteFlagSet", on: name, caller)
             }
@@ -115,7 +115,7 @@ struct FlagChangeRoutes: Sendable {
             )
         }
         return FlagStore.Change(
-            expectedVersion: try request.integer("if_version", in: 0...APILimits.integerMax),
+            condition: try ChangeCondition(request),
             comment: comment.isEmpty ? nil : comment,
             isDryRun: try Consent(request).isDryRun
         )
@@ -135,7 +135,9 @@ struct FlagChangeRoutes: Sendable {
         let failure = Self.explain(error)
         caller.audit(action, "flag set \(name)", .failed)
         if failure.code == .invalidRequest { metrics.count(change: .invalid) }
-        if failure.code == .conflict { metrics.count(change: .conflict) }
+        if [.conflict, .preconditionFailed].contains(failure.code) {
+            metrics.count(change: .conflict)
+        }
         return failure
     }
 }

@@ -16,8 +16,7 @@ internal import MartletSystemKeyspaces
 /// condition that the set is still the one from which the change was computed.
 struct FlagStore: Sendable {
     struct Change: Sendable {
-        /// The version that the set must have; 0 if it must not exist.
-        var expectedVersion: Int64?
+        let condition: ChangeCondition
         var comment: String?
         var isDryRun = false
 
@@ -96,7 +95,7 @@ struct FlagStore: Sendable {
         try await Retry.run(attempts: Limits.changeAttempts, after: Self.contended(name)) {
             let (view, lineage) = try await viewToChange(for: caller)
             let current = view.sets[name]
-            try Self.check(change.expectedVersion, of: name, in: view)
+            try change.condition.check(name, in: view)
             let definition = try await caller.compute { try edit(current) }
             let old = try? current?.decoded.get()
             if let old, old.definition.document.json() == definition.document.json() {
@@ -133,12 +132,12 @@ struct FlagStore: Sendable {
 
     func planDeletion(
         of name: String,
-        expectedVersion: Int64?,
+        if condition: ChangeCondition,
         for caller: Caller
     ) async throws -> LossPlan {
         let view = try await view(for: caller)
         guard view.sets[name] != nil else { throw Self.missing(name) }
-        try Self.check(expectedVersion, of: name, in: view)
+        try condition.check(name, in: view)
         return LossPlan(
             "delete flag set \(name)",
             effects: [
@@ -149,11 +148,11 @@ struct FlagStore: Sendable {
     }
 
     /// Deletes a set and its history.
-    func delete(_ name: String, expectedVersion: Int64?, for caller: Caller) async throws {
+    func delete(_ name: String, if condition: ChangeCondition, for caller: Caller) async throws {
         try await Retry.run(attempts: Limits.changeAttempts, after: Self.contended(name)) {
             let (view, lineage) = try await viewToChange(for: caller)
             guard let current = view.sets[name] else { throw Self.missing(name) }
-            try Self.check(expectedVersion, of: name, in: view)
+            try condition.check(name, in: view)
             let operations = [
                 RequestOp(
                     request: .requestDeleteRange(
@@ -209,20 +208,6 @@ struct FlagStore: Sendable {
             rangeEnd: FlagRecord.Key.version(name, number + 1).bytes
         )
         return RequestOp(request: .requestDeleteRange(range))
-    }
-
-    private static func check(
-        _ expected: Int64?,
-        of name: String,
-        in view: FlagView
-    ) throws(APIError) {
-        let actual = view.sets[name] == nil ? 0 : view.lastNumber(of: name)
-        guard let expected, expected != actual else { return }
-        let state =
-            actual == 0
-            ? "does not exist"
-            : expected == 0 ? "exists already" : "is at version \(actual), not \(expected)"
-        throw APIError(.conflict, "flag set \(name) \(state); nothing was changed")
     }
 
     private static func contended(_ name: String) -> APIError {

@@ -330,7 +330,8 @@ paths:
                     type: object
                     additionalProperties: false
                     required: [name]
-                    properties: {name: {type: string}, value: {$ref: "#/components/schemas/BytesInput"}}
+                    description: "`name_bytes` takes the place of `name`, for a name that is not UTF-8."
+                    properties: {name: {type: string}, name_bytes: {$ref: "#/components/schemas/BytesInput"}, value: {$ref: "#/components/schemas/BytesInput"}}
       responses:
         "201":
           description: Where the record is.
@@ -2013,7 +2014,7 @@ components:
             properties:
               code:
                 type: string
-                enum: [invalid_request, unauthenticated, forbidden, not_found, method_not_allowed, conflict, compacted, too_large, unsupported_media_type, unknown_host, throttled, internal, unavailable, timeout]
+                enum: [invalid_request, unauthenticated, forbidden, not_found, method_not_allowed, conflict, compacted, precondition_failed, too_large, unsupported_media_type, unknown_host, throttled, internal, unavailable, timeout]
               message: {type: string}
               plan: {$ref: "#/components/schemas/LossPlan"}
     Plan:
@@ -2429,8 +2430,8 @@ components:
         decoded_value: {$ref: "#/components/schemas/DecodedField"}
         headers:
           type: array
-          description: Lists return at most 32 headers.
-          items: {type: object, required: [name], properties: {name: {type: string}, value: {$ref: "#/components/schemas/Bytes"}}}
+          description: Lists return at most 32 headers. A name that is not UTF-8 also has `name_bytes`.
+          items: {type: object, required: [name], properties: {name: {type: string}, name_bytes: {$ref: "#/components/schemas/Bytes"}, value: {$ref: "#/components/schemas/Bytes"}}}
     DecodedField:
       type: object
       description: A key or value that starts with the ID of a registered schema, as JSON text or with the reason why it was not decoded.

@@ -24,7 +24,7 @@ final class ConnectionCloseHandler: ChannelDuplexHandler {
 
     private let limits: HTTPLimits
     private var state = State.awaitingFirstByte
-    private var isInputClosed = false
+    private(set) var isInputClosed = false
     private var timeout: Scheduled<Void>?
 
     init(limits: HTTPLimits) { self.limits = limits }

@@ -52,6 +52,21 @@ public final class HTTPExchange: Sendable {
         return true
     }
 
+    /// Returns when the client has closed its side of the connection, and throws when the task is cancelled.
+    public func waitForDisconnect() async throws {
+        while try await !isDisconnected() { try await Runtime.sleep(for: .milliseconds(200)) }
+    }
+
+    private func isDisconnected() async throws -> Bool {
+        guard let channel = socket?.channel else { return false }
+        return try await channel.eventLoop.submit {
+            let handler = try? channel.pipeline.syncOperations.handler(
+                type: ConnectionCloseHandler.self
+            )
+            return handler?.isInputClosed ?? true
+        }.get()
+    }
+
     /// Waits until the socket has taken a response that holds memory, or has closed.
     func waitUntilSent() async {
         guard let channel = socket?.channel, leases.withLock({ !$0.isEmpty }) else { return }

@@ -325,6 +325,26 @@ def test_browsing_covers_every_committed_record_once_and_in_order(tenants, acme,
     ]
 
 
+def test_a_cursor_and_a_binary_header_name_keep_their_meaning(tenants, acme, name):
+    topic = topic_with_two_leaders(tenants.acme, name)
+    path, binary = f"topics/{topic}/messages", {"data": "/w==", "encoding": "base64"}
+    acme.post(path, {"headers": [{"name": "", "name_bytes": binary}]})
+    page = acme.get(path)
+    assert binary.items() <= page["items"][0]["headers"][0]["name_bytes"].items()
+    acme.delete(f"topics/{topic}")
+    topic_with_two_leaders(tenants.acme, name)
+    assert acme.status("GET", path, order="oldest", cursor=page["tail_cursor"]) == 409
+
+
+def test_a_system_topic_stops_the_deletion_of_several(tenants, name):
+    root, topic = tenants.root, create_topic(tenants.root, name)
+    wait_until(lambda: "__martlet_audit" in root.cli("topic", "list").stdout, "the audit log")
+    for flag in ("--dry-run", "--yes"):
+        done = root.cli("topic", "delete", topic, "__martlet_audit", flag, check=False)
+        assert done.returncode != 0 and "system topic" in done.stderr
+    assert topic in root.cli("topic", "list").stdout
+
+
 def test_produce_tail_and_large_records(tenants, acme, name):
     topic = topic_with_two_leaders(tenants.acme, name)
     path = f"topics/{topic}/messages"

@@ -142,6 +142,12 @@ def test_rejected_changes_leave_the_set_as_it_was(api, name):
         api.put(route, {"flags": {"f": static(2, targeting={"if": [True, "w"]})}})
     assert api.status("PUT", route, one_flag(2), if_version=0) == 409
     assert api.status("DELETE", route, if_version=2) == 409
+    path, kind = f"/api/v1/{route}", {"Content-Type": "application/json"}
+    tag, same = api.send("GET", path)[1]["etag"], json.dumps(one_flag(1))
+    for condition in ({"If-Match": '"stale"'}, {"If-None-Match": "*"}, {"If-None-Match": tag}):
+        assert api.send("PUT", path, json.dumps(one_flag(2)), kind | condition)[0] == 412
+        assert api.send("DELETE", path, None, condition)[0] == 412
+    assert api.send("PUT", path, same, kind | {"If-Match": tag})[0] == 200
     assert api.status("POST", f"{route}/rollback", {"version": 9}) == 404
     assert api.status("PATCH", f"{route}/flags/g", {"enabled": False}) == 404
     assert api.put(route, one_flag(2), dry_run="true")["changes"] == "changed f"

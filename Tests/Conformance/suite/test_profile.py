@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import MARTLET, create_topic, produce, run, wait_until
+from harness import MARTLET, Process, create_topic, produce, run, wait_until
 from harness.admin import AdminAPI
 from harness.runbook import Runbook
 
@@ -84,6 +84,14 @@ def test_one_profile_at_a_time_and_within_a_minute(cluster):
     with ThreadPoolExecutor(2) as pool:
         statuses = pool.map(lambda _: api.status("POST", "debug-profile", seconds=2), range(2))
         assert sorted(statuses) == [200, 409]
+
+
+def test_a_profile_ends_with_its_client(cluster, tmp_path):
+    (node,) = cluster.nodes
+    command = cluster.cli_command("debug", "profile", tmp_path / "profile", "--duration", "60")
+    with Process(command, tmp_path / "log"):
+        wait_until(lambda: timers(node), "the profile to start")
+    wait_until(lambda: not timers(node), "the profile to end", 40)
 
 
 @pytest.mark.long

@@ -33,8 +33,15 @@ extension Topics {
             let names = arguments.filter { seen.insert($0).inserted }
             try await kafka.withConnection { client, connection in
                 for name in names {
-                    _ = try await client.topics.describe(name)
+                    let topic = try await client.topics.describe(name)
                     guard confirmation.previews || !isSingle else { continue }
+                    // Kafka lets an admin delete its own internal topics.
+                    guard !topic.isInternal || !SystemTopic.isReserved(name) else {
+                        throw KafkaClientError.refused(
+                            .topicAuthorizationFailed,
+                            "'\(name)' is a system topic, which cannot be deleted"
+                        )
+                    }
                     try await client.permissions.require(.delete, onTopic: name)
                 }
                 let subject = names.count == 1 ? names[0] : Count.of(names.count, "topic")

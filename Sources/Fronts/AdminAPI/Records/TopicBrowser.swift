@@ -37,6 +37,8 @@ struct TopicBrowser {
     private let topic: MetadataResponse.Topic
     private let isBackward: Bool
 
+    private var topicTag: Int64 { Int64((topic.topicID.high ^ topic.topicID.low) & (.max >> 2)) }
+
     init(
         _ client: any KafkaCluster,
         topic name: String,
@@ -73,9 +75,11 @@ struct TopicBrowser {
         let deadline = ContinuousClock.now + Limits.scanDuration
         let (starts, ends) = await (offsets(of: .start), offsets(of: .committedEnd))
         let indexes = topic.partitions.map(\.index)
-        var positions = await positions(at: start)
+        let known = try await positions(at: start)
+        // Where a time could not be looked up, later pages must not return records outside it either.
+        var positions = known.map { $0 ?? (isBackward ? 0 : OffsetCursor.end) }
         var ranges: [Int32: Range<Int64>] = [:]
-        for (slot, index) in indexes.enumerated() {
+        for (slot, index) in indexes.enumerated() where known[slot] != nil {
             guard let first = starts[index], let end = ends[index].map({ max($0, first) }) else {
                 continue
             }
@@ -99,14 +103,17 @@ struct TopicBrowser {
             guard let range = remaining[index] else { continue }
             positions[slot] = isBackward ? range.upperBound : range.lowerBound
         }
-        let next = OffsetCursor(positions: positions)
+        let next = OffsetCursor(positions: positions, topicTag: topicTag)
         return Result(
             items: scan.items,
             scannedCount: scan.scannedCount,
             unavailable: indexes.filter { ranges[$0] == nil || scan.unavailable[$0] != nil },
             next: scan.hasMore ? next : nil,
             tail: isBackward
-                ? OffsetCursor(positions: indexes.map { ends[$0] ?? OffsetCursor.end }) : next
+                ? OffsetCursor(
+                    positions: indexes.map { ends[$0] ?? OffsetCursor.end },
+                    topicTag: topicTag
+                ) : next
         )
     }
 
@@ -128,8 +135,8 @@ struct TopicBrowser {
         return try await fetch(offsets, turn: &turn)
     }
 
-    /// For each partition, the first offset to read, or for a backward scan the offset after it.
-    private func positions(at start: Start) async -> [Int64] {
+    /// For each partition, the first offset to read, or for a backward scan the offset after it; nil if unknown.
+    private func positions(at start: Start) async throws(APIError) -> [Int64?] {
         let (count, edge) = (topic.partitions.count, isBackward ? OffsetCursor.end : 0)
         switch start {
         case .edge: return Array(repeating: edge, count: count)
@@ -138,11 +145,17 @@ struct TopicBrowser {
         case .time(let time):
             let found = await offsets(of: .time(isBackward ? time + 1 : time))
             return topic.partitions.map { partition in
-                found[partition.index].map { $0 < 0 ? OffsetCursor.end : $0 } ?? edge
+                found[partition.index].map { $0 < 0 ? OffsetCursor.end : $0 }
             }
         case .cursor(let cursor):
+            guard cursor.topicTag ?? topicTag == topicTag else {
+                throw APIError(
+                    .conflict,
+                    "the cursor belongs to another topic, or to a deleted one of this name: start again without it"
+                )
+            }
             // Partitions that were added since have only newer records.
-            return Array((cursor.positions + Array(repeating: 0, count: count)).prefix(count))
+            return (0..<count).map { $0 < cursor.positions.count ? cursor.positions[$0] : 0 }
         }
     }
 
@@ -157,11 +170,19 @@ struct OffsetCursor: Equatable {
     /// Stands for a partition's end, whatever that is when the partition is next available.
     static let end = Int64.max
 
+    /// Precedes the tag, after the positions, where released nodes ignore both.
+    private static let tagMarker = end - 1
+
     let positions: [Int64]
+
+    /// 62 bits of the topic's ID; nil in the cursors of released nodes.
+    var topicTag: Int64?
 
     var text: String {
         var writer = ByteWriter()
-        for position in positions { writer.varint(position == Self.end ? 0 : UInt64(position) + 1) }
+        for number in positions + (topicTag.map { [Self.tagMarker, $0] } ?? []) {
+            writer.varint(number == Self.end ? 0 : UInt64(number) + 1)
+        }
         return Cursor.text(of: writer.slice)
     }
 }
@@ -176,6 +197,7 @@ extension OffsetCursor {
             }
             positions.append(number == 0 ? Self.end : number - 1)
         }
-        self.init(positions: positions)
+        let tag = positions.dropLast().last == Self.tagMarker ? positions.last : nil
+        self.init(positions: positions.dropLast(tag == nil ? 0 : 2), topicTag: tag)
     }
 }

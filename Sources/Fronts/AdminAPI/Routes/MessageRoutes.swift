@@ -22,6 +22,7 @@ enum MessageRoutes {
     private struct NewMessage: Codable {
         struct Header: Codable {
             let name: String
+            let nameBytes: BytesInput?
             let value: BytesInput?
         }
 
@@ -176,7 +177,10 @@ enum MessageRoutes {
             key: message.key?.bytes(of: "key"),
             value: message.value?.bytes(of: "value"),
             headers: (message.headers ?? []).map {
-                try (ByteSlice($0.name), $0.value?.bytes(of: "a header"))
+                try (
+                    $0.nameBytes?.bytes(of: "a header") ?? ByteSlice($0.name),
+                    $0.value?.bytes(of: "a header")
+                )
             },
             timestamp: Date().milliseconds,
             partition: message.partition
@@ -193,6 +197,9 @@ private struct MessageView: Encodable {
 
     struct Header: Encodable {
         let name: String
+
+        /// Present only if the name is not UTF-8.
+        let nameBytes: BytesField?
         let value: BytesField?
     }
 
@@ -222,8 +229,10 @@ private struct MessageView: Encodable {
         headers = record.headers.prefix(isPreview ? Limits.previewHeaders : .max).map {
             name,
             value in
-            Header(
+            let exact = BytesField(name, limit: limit)
+            return Header(
                 name: name[0..<min(name.count, limit)].text,
+                nameBytes: exact.encoding == .utf8 ? nil : exact,
                 value: value.map { BytesField($0, limit: limit) }
             )
         }
@@ -235,7 +244,7 @@ private struct MessageView: Encodable {
     }
 
     var byteCount: Int {
-        let fields = [key, value] + headers.map(\.value)
+        let fields = [key, value] + headers.flatMap { [$0.nameBytes, $0.value] }
         return fields.reduce(0) { $0 + ($1?.data.utf8.count ?? 0) }
             + headers.reduce(0) { $0 + $1.name.utf8.count }
             + (framed.key?.count ?? 0) + (framed.value?.count ?? 0)

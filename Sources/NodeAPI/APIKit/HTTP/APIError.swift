@@ -11,6 +11,7 @@ public struct APIError: Error, Sendable, Encodable, Equatable {
         case invalidRequest = "invalid_request"
         case notFound = "not_found"
         case methodNotAllowed = "method_not_allowed"
+        case preconditionFailed = "precondition_failed"
         case tooLarge = "too_large"
         case unsupportedMediaType = "unsupported_media_type"
         case unknownHost = "unknown_host"
@@ -38,6 +39,7 @@ public struct APIError: Error, Sendable, Encodable, Equatable {
         case .methodNotAllowed: .methodNotAllowed
         case .conflict: .conflict
         case .compacted: .gone
+        case .preconditionFailed: .preconditionFailed
         case .tooLarge: .contentTooLarge
         case .unsupportedMediaType: .unsupportedMediaType
         case .unknownHost: .misdirectedRequest

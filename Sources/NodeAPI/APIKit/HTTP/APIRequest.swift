@@ -58,6 +58,24 @@ public struct APIRequest: Sendable {
         return lease
     }
 
+    /// Runs long work, and cancels it if the client disconnects.
+    public func whileConnected<Value: Sendable>(
+        _ work: @escaping @Sendable () async throws -> Value
+    ) async throws -> Value {
+        try await withThrowingTaskGroup(of: Value?.self) { [exchange] tasks in
+            tasks.addTask { try await work() }
+            tasks.addTask {
+                try await exchange.waitForDisconnect()
+                return nil
+            }
+            defer { tasks.cancelAll() }
+            guard case let value?? = try await tasks.next() else {
+                throw APIError(.invalidRequest, "the client has closed the connection")
+            }
+            return value
+        }
+    }
+
     public func cookie(_ name: String) -> String? { request.cookies[name]?.value }
 
     /// A path parameter.

@@ -37,8 +37,11 @@ struct ProfileRoutes: APIRoutes {
             try caller.requireAuditRoom()
             var outcome = AuditEvent.Outcome.failed
             defer { caller.audit(Self.action, "node \(nodeName)", outcome) }
-            var profile = try await memory(for: caller)
-            try await sample(for: .seconds(seconds), into: &profile)
+            let profile = try await request.whileConnected {
+                var profile = try await memory(for: caller)
+                try await sample(for: .seconds(seconds), into: &profile)
+                return profile
+            }
             try await caller.confirmUnchanged()
             let response = try await caller.compute { try Response.json(profile) }
             outcome = .succeeded

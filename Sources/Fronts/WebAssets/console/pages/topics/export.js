@@ -42,7 +42,9 @@ function jsonField(name, bytes) {
   return { [bytes?.encoding === "base64" ? `${name}_base64` : name]: bytes?.data ?? null };
 }
 
-const jsonHeader = ({ name, value }) => ({ name, ...jsonField("value", value) });
+function jsonHeader({ name, name_bytes: bytes, value }) {
+  return { ...jsonField("name", bytes ?? { data: name }), ...jsonField("value", value) };
+}
 
 function csvRecord(record) {
   const { partition, offset, time_ms: time, headers } = record;

@@ -91,7 +91,8 @@ function copy({ key, value, headers, partition }, keepsPartition) {
   return {
     key: exact(key),
     value: exact(value),
-    headers: headers.map(({ name, value }) => ({ name, value: exact(value) })),
+    headers: headers.map(({ name, name_bytes: bytes, value }) =>
+      ({ name, name_bytes: exact(bytes), value: exact(value) })),
     partition: keepsPartition ? partition : undefined,
   };
 }
