@@ -113,7 +113,8 @@ public struct BucketStore: ObjectStore {
         do {
             return try await client.send(request) { (response) throws(ObjectStoreError) in
                 guard
-                    let size = response.headers.first(name: "content-length").flatMap({ Int($0) }),
+                    let length = response.headers.first(name: "content-length"),
+                    let size = Int(objectSize: length),
                     let time = response.headers.first(name: "last-modified"),
                     let modified = Date(httpDate: time)
                 else {
@@ -157,6 +158,15 @@ public struct BucketStore: ObjectStore {
                         token: token
                     )
                 }
+            if let last,
+                listing.objects.dropFirst().contains(where: { $0.key.utf8.elementsEqual(last.utf8) }
+                )
+            {
+                throw ObjectStoreError(
+                    .rejected,
+                    "the listing of \(location) does not advance: the server ignores start-after"
+                )
+            }
             let objects = listing.objects.compactMap { listed -> ObjectInfo? in
                 guard let key = configuration.key(ofListed: listed.key), ObjectKey.isValid(key),
                     key.utf8.starts(with: prefix.utf8), !key.utf8.elementsEqual((after ?? "").utf8)

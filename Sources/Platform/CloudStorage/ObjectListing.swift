@@ -36,7 +36,7 @@ extension ObjectListing {
         let isEncoded = root["EncodingType"]?.text == "url"
         objects = try root.all("Contents").map { (entry) throws(ObjectStoreError) in
             guard let key = entry["Key"]?.text, let modified = entry["LastModified"]?.date,
-                let size = entry["Size"].flatMap({ Int($0.text.trimmed) }), size >= 0
+                let size = entry["Size"].flatMap({ Int(objectSize: $0.text) })
             else {
                 throw ObjectStoreError(.rejected, "a listed object has no valid key, size or time")
             }

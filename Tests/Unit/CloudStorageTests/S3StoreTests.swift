@@ -186,6 +186,30 @@ import Testing
         #expect(server.requests[2].head.uri.hasSuffix("start-after=p%2Fa%20b%2B%C3%A9"))
     }
 
+    @Test(
+        arguments: [
+            ("3", "True", nil, "b"), ("3", "yes", nil, "b"), ("3", "False", nil, "end"),
+            ("3", "true", "b", "error"), ("-1", "false", nil, "error"),
+            ("9223372036854775807", "false", nil, "error"),
+        ] as [(String, String, String?, String)]
+    )
+    func anOddListingContinuesOrFails(
+        size: String,
+        more: String,
+        after: String?,
+        next: String
+    ) async throws {
+        let fields = "<Size>\(size)</Size><LastModified>1970-01-01T00:00:01Z</LastModified>"
+        let contents = ["a", "b"].map { "<Contents><Key>p/\($0)</Key>\(fields)</Contents>" }
+            .joined()
+        let body =
+            "<ListBucketResult>\(contents)<IsTruncated>\(more)</IsTruncated></ListBucketResult>"
+        let server = try await MockServer(Reply(body: body))
+        let page = try? await server.store().list(prefix: "", after: after, limit: 2)
+        let found: String = page.map { $0.next ?? "end" } ?? "error"
+        #expect(found == next && server.requests.count == 1)
+    }
+
     @Test func staleUploadsAreAbortedAcrossPages() async throws {
         func page(_ id: String, year: Int, more: Bool) -> Reply {
             Reply(

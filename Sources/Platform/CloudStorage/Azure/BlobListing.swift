@@ -34,9 +34,11 @@ extension BucketClient {
             let next = root["NextMarker"].flatMap { $0.text.isEmpty ? nil : $0.text }
             // Only valid keys count, so that a page that is cut here has one to continue after.
             objects.removeAll { !ObjectKey.isValid(configuration.key(ofListed: $0.key) ?? "") }
+            // Only an empty marker says that this is the last page.
+            let isUncertain = root["NextMarker"] == nil && !objects.isEmpty
             return ObjectListing(
                 objects: Array(objects.prefix(limit)),
-                isTruncated: next != nil || objects.count > limit,
+                isTruncated: next != nil || isUncertain || objects.count > limit,
                 continuationToken: next
             )
         }
@@ -53,7 +55,7 @@ extension BucketClient {
         }
         guard let name = blob["Name"]?.text,
             let modified = properties?["Last-Modified"].flatMap({ Date(httpDate: $0.text) }),
-            let size = properties?["Content-Length"].flatMap({ Int($0.text.trimmed) }), size >= 0
+            let size = properties?["Content-Length"].flatMap({ Int(objectSize: $0.text) })
         else { throw ObjectStoreError(.rejected, "a listed blob has no valid name, size or time") }
         return ObjectInfo(key: name, size: size, modifiedMilliseconds: modified.milliseconds)
     }
