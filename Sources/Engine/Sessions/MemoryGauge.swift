@@ -7,6 +7,7 @@ public enum MemoryUse: String, CaseIterable, Sendable {
     case coordinator = "a coordinator's groups and transactional IDs"
     case partitionState = "partitions' producers, aborted transactions and share groups"
     case heldLog = "log entries that wait for a snapshot"
+    case pendingWrites = "large writes that are not applied yet"
     case topicSettings = "topic settings"
     case groupSettings = "group settings"
     case acls = "ACLs"

@@ -89,7 +89,7 @@ enum Program {
 struct Martlet: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "martlet",
-        abstract: "A key-value store and event log that serves the etcd and Kafka protocols.",
+        abstract: "A key-value store, event log and cache for etcd, Kafka and Redis clients.",
         discussion: """
             First steps:
               martlet start --dev          run one local node without configuration

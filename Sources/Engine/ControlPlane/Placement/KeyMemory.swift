@@ -180,6 +180,8 @@ public final class KeyMemory: Sendable {
         }
     }
 
+    public var pendingUsage: BudgetTally { pending.withLock { $0 } }
+
     /// Whether the holder may add a large write, of any size, to a log.
     public func admitsPending(of holder: BudgetHolder) -> Bool {
         pending.withLock { $0.available(to: holder) > 0 }

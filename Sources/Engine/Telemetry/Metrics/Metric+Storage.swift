@@ -93,7 +93,7 @@ extension Metric {
     public static let size = Metric(
         "etcd_mvcc_db_total_size_in_bytes",
         .gauge,
-        "Approximate memory used by the keyspace."
+        "Size of the keyspace as its quota counts it, including values on disk."
     )
     public static let sizeInUse = Metric(
         "etcd_mvcc_db_total_size_in_use_in_bytes",

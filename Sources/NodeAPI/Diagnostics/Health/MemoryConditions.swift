@@ -22,6 +22,9 @@ enum MemoryConditions {
             let limit = shard.engine.context.settings.heldLogBytesMax
             let bytes = shard.engine.logThrottle.held.byteCount
             gauges.append(MemoryGauge(.heldLog, limitBytes: limit) { $0 == nil ? bytes : 0 })
+            if let memory = shard.keyspaces.memory {
+                gauges.append(MemoryGauge(.pendingWrites, memory.pendingUsage))
+            }
         }
         return gauges
     }
@@ -102,7 +105,7 @@ extension MemoryUse {
         case .acls: ("new ones are rejected", "replace ACLs with fewer prefixed ones")
         case .users: ("new ones are rejected", "delete unused users, user groups and quotas")
         case .revocations, .logouts: ("new ones are rejected", "issue shorter-lived credentials")
-        case .etcdRequests, .httpBuffers: ("large requests are rejected", smaller)
+        case .etcdRequests, .httpBuffers, .pendingWrites: ("large requests are rejected", smaller)
         case .etcdResponses: ("watches and ranges pause", readers)
         case .kafkaResponses: ("fetches return no records", readers)
         case .etcdCalls, .xdsStreams:
