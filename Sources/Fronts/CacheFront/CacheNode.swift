@@ -3,7 +3,7 @@ internal import MartletBytes
 internal import MartletCacheScripts
 public import MartletCacheStore
 internal import MartletController
-internal import MartletEnvironment
+public import MartletEnvironment
 public import MartletModel
 internal import MartletRESPWire
 public import MartletSessions
@@ -64,8 +64,10 @@ public final class CacheNode: Sendable {
     let scripts: ScriptEngine
 
     /// For scripts that wait for the disk, which would hold up the shards in the other engine.
-    let readerScripts: ScriptEngine
-    let readerTurns = ReaderTurns()
+    let offShardScripts: ScriptEngine
+
+    /// The threads for long rounds of durable prefixes; nil uses the readers.
+    let longRounds: (any Workers)?
     private let rules = Mutex(RuleFollowers())
 
     public var memoryGauge: MemoryGauge { MemoryGauge(.cacheBuffers, buffers) }
@@ -74,13 +76,15 @@ public final class CacheNode: Sendable {
         _ settings: Settings,
         id: NodeID,
         seed: UInt64,
+        longRounds: (any Workers)? = nil,
         now: @escaping @Sendable () -> Moment
     ) {
         self.settings = settings
         self.now = now
+        self.longRounds = longRounds
         traffic = (0..<settings.shardCount).map { _ in Traffic(startedAt: now().instant) }
         scripts = ScriptEngine(nodeBytes: settings.nodeBytes)
-        readerScripts = ScriptEngine(nodeBytes: settings.nodeBytes, beside: scripts)
+        offShardScripts = ScriptEngine(nodeBytes: settings.nodeBytes, beside: scripts)
         buffers = SharedBudget(limit: settings.bufferBytes)
         let policy = EvictionPolicy(settings.eviction, seed: seed)
         let store = Store(
@@ -149,7 +153,7 @@ public final class CacheNode: Sendable {
             Runtime.task {
                 await follower.stop()
                 state.withLock { $0.remove(follower.tenant) }
-                readerScripts.flush(follower.tenant)
+                offShardScripts.flush(follower.tenant)
             }
         }
     }

@@ -49,15 +49,17 @@ final class ShardHost: Sendable {
     private let health = NodeHealthService()
     private let isolation: PeerIsolation?
     private let schemaIDs = SchemaIDLookup()
+    private let meter = ServiceMeter()
     private let valueBlocks: BlockCache
     private let watch = LoopWatch()
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
     private let reportWorkers = WorkerPool(name: "report", isBackground: false)
 
-    /// These two pools mostly wait for the disk, so they have more threads.
+    /// These pools mostly wait for the disk, so they have more threads.
     private let applyWorkers = WorkerPool(name: "apply", isBackground: false, threadCount: 4)
     private let readWorkers = WorkerPool(name: "read", isBackground: false, threadCount: 4)
+    private let roundWorkers = WorkerPool(name: "round", isBackground: false, threadCount: 4)
 
     init(
         _ configuration: NodeConfiguration,
@@ -90,7 +92,7 @@ final class ShardHost: Sendable {
             workers: reportWorkers,
             board: health.board
         )
-        let (cache, meter) = (configuration.cacheNode(shardCount: shards.count), ServiceMeter())
+        let cache = configuration.cacheNode(shardCount: shards.count, longRounds: roundWorkers)
         let fronts =
             configuration.fronts(
                 diagnostics,
@@ -238,6 +240,7 @@ final class ShardHost: Sendable {
         reportWorkers.stop()
         applyWorkers.stop()
         readWorkers.stop()
+        roundWorkers.stop()
         if freesShards { for shard in shards { shard.freeWhenLoopEnds() } }
         _ = try? await group.shutdownGracefully()
         await exporter?.stop()

@@ -5,6 +5,7 @@ import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 import redis
@@ -201,20 +202,23 @@ def test_six_nodes_hold_more_than_one_can(make_cluster):
         assert reader.mget(f"key{number}" for number in numbers) == [value(number) for number in numbers]
 
 
-def test_a_tenants_long_rounds_leave_reader_threads_free(make_cluster):
+def test_long_rounds_leave_the_readers_of_all_keyspaces_free(make_cluster):
+    def nanoseconds_of(pool):
+        threads = Path(f"/proc/{node.process.pid}/task").iterdir()
+        own = [thread for thread in threads if (thread / "comm").read_text().startswith(f"{pool}-")]
+        assert own, pool
+        return sum(int((thread / "schedstat").read_text().split()[0]) for thread in own)
+
     def search(key):
         transaction = cache_of(node).pipeline()
-        for _ in range(5):
+        for _ in range(50):
             transaction.lpos(key, "absent")
         return transaction.execute()
-
-    def has_queued():
-        with ThreadPoolExecutor(len(keys)) as pool:
-            assert list(pool.map(search, keys)) == [[None] * 5] * len(keys)
-        return node.metric('martlet_budget_delays_total{budget="jobs"}') > 0
 
     cluster = make_cluster(1, start=False, flags=["--shards", "4"])
     node, keys = start_durable(cluster, partitions=4).nodes[0], list("abcd")
     for key in keys:
         cache_of(node).rpush(key, *range(5_000))
-    wait_until(has_queued, "a round that waits for its turn", ignore=UNAVAILABLE)
+    with ThreadPoolExecutor(len(keys)) as pool:
+        assert list(pool.map(search, keys)) == [[None] * 50] * len(keys)
+    assert nanoseconds_of("read") < nanoseconds_of("round")

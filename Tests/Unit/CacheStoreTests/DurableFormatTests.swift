@@ -60,9 +60,9 @@ import Testing
     @Test func theRowsAreWritten() throws {
         let partitions = DurablePartitions()
         _ = try partitions.execute(partitions.batch(Self.commands.map(\.words)))
-        let keyspace = partitions.keyspaces[0]
-        let changes: [RowWrites.Change] = try keyspace.rows(at: 0..<99).map {
-            ($0.key, try keyspace.value(of: $0))
+        let table = partitions.keyspaces[0].rowTable
+        let changes: [RowWrites.Change] = try table.rows(at: 0..<99).map {
+            ($0.key, try table.value(of: $0))
         }
         #expect(
             RowCodec.encode(RowWrites(base: .initial, changes: changes, needsRoom: true))

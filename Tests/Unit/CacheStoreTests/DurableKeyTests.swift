@@ -192,7 +192,7 @@ import Testing
             let writes = RowWrites(base: .initial, changes: [("k", value)], needsRoom: true)
             _ = try keyspace.apply(.writeRows(writes), at: .zero).get()
         }
-        #expect(try keyspace.value(of: #require(keyspace.row("k"))) == "first")
+        #expect(try keyspace.rowTable.value(of: #require(keyspace.rowTable.row("k"))) == "first")
     }
 
     @Test func aRoundThatNeedsAnEvictedValueHasNoOutcome() throws {
@@ -219,7 +219,7 @@ import Testing
         round.jobs = try ["set c 1", "get b"].compactMap {
             PartitionRound.Job(try partitions.batch($0))
         }
-        #expect(round.run(on: partitions.keyspaces[0], isOnShard: false) == nil)
+        #expect(round.run(on: partitions.keyspaces[0], mayTakeLong: true) == nil)
     }
 
     @Test(arguments: ["lpos k none", "lrange k 0 -1", "lrem k 0 none", "ltrim k 0 0", "copy k j"])
@@ -227,8 +227,8 @@ import Testing
         try partitions.run("rpush k" + String(repeating: " x", count: 20_000))
         var round = PartitionRound(after: nil, of: .default, scripts: .init(), now: 0, seed: 1)
         round.jobs = [try #require(PartitionRound.Job(partitions.batch(line)))]
-        let finishes = [true, false].map {
-            round.run(on: partitions.keyspaces[0], isOnShard: $0) != nil
+        let finishes = [false, true].map {
+            round.run(on: partitions.keyspaces[0], mayTakeLong: $0) != nil
         }
         #expect(finishes == [false, true])
     }

@@ -14,6 +14,9 @@ final class DurablePartitions {
     let prefix: DurablePrefix
     var keyspaces: [Keyspace]
     var now: Int64 = 1_000
+
+    /// The nanoseconds that slow batches have added to the time of exchanges.
+    var delay: UInt64 = 0
     private(set) var records: [[StagedTransaction]]
 
     /// The rows that the last round has set or deleted.
@@ -46,7 +49,7 @@ final class DurablePartitions {
             return try #require(PartitionRound.Job(Batch(from: &reader)))
         }
         round.sweeps = sweeps
-        let outcome = try #require(round.run(on: keyspaces[index], isOnShard: false))
+        let outcome = try #require(round.run(on: keyspaces[index], mayTakeLong: true))
         writtenRows = outcome.writes.changes.count
         if writtenRows > 0 {
             let writes = try RowCodec.decode(RowCodec.encode(outcome.writes), needsRoom: true)
@@ -100,7 +103,8 @@ final class DurablePartitions {
     ) throws -> Coordinator.Outcome? {
         var (results, count) = ([BatchResult](), 0)
         for step in 0..<UInt64(1_000) {
-            let batches = exchange.advance(with: results, at: Instant.zero + step * 50_000_000)
+            let now = Instant.zero + (delay + step * 50_000_000)
+            let batches = exchange.advance(with: results, at: now)
             guard !batches.isEmpty else { break }
             results = []
             for batch in batches {

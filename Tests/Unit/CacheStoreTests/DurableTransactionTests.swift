@@ -73,6 +73,24 @@ import Testing
         #expect(partitions.records[0].map { Int($0.seconds) } == [seconds])
     }
 
+    @Test(arguments: [(2, true), (20, true), (70, false)])
+    func aSlowUnitIsPreparedAgainWithMoreTime(seconds: Int, succeeds: Bool) throws {
+        let partitions = DurablePartitions(count: 3)
+        let unit = try partitions.spanning(Self.keys.map { "incr \($0)" })
+        let outcome = try partitions.drive(unit) { _, batch in
+            if case .prepare(let record, _) = batch.durable?.action,
+                batch.durable?.partition.index == 2
+            {
+                partitions.delay += UInt64(seconds) * 1_000_000_000
+                if seconds >= record.seconds { try partitions.settle() }
+            }
+            return try partitions.execute(batch)
+        }
+        #expect(outcome == (succeeds ? .replies([":1\r\n", ":1\r\n", ":1\r\n"]) : .rejected))
+        let value: Reply = succeeds ? .bulk("1") : .null
+        #expect(try Self.values(in: partitions) == [value, value, value])
+    }
+
     @Test func aChangedWatchedKeyStopsAllPartitions() throws {
         let partitions = DurablePartitions(count: 3)
         let version = try #require(try partitions.run("keyversion a")?.integer)

@@ -43,6 +43,7 @@ final class DurableService {
     }
 
     var traffic: TrafficTable { host.traffic }
+    var threads: RoundThreads { host.threads }
 
     /// Nil if the batch's partition does not exist, as far as this shard knows.
     func group(of batch: Batch) -> GroupID? {
@@ -77,11 +78,6 @@ final class DurableService {
                 leaders[group]?.beginRound()
             }
         }
-    }
-
-    /// Takes the outcome of a round that another thread has run.
-    func didRun(_ outcome: PartitionRound.Outcome?, in group: GroupID) {
-        leaders[group]?.confirm(outcome)
     }
 
     /// Returns the transactions that have been open for too long, for the caller to settle.
@@ -119,10 +115,7 @@ final class DurableService {
             survey.version = shard.metadataVersion
             survey.partitions = image.keyspaces.compactMap { record in
                 guard shard.owner(of: record.group) == shard.id,
-                    !record.isDeleted,
-                    let partition = DurablePartition(
-                        keyspaceName: TenantName.localName(of: record.name)
-                    ),
+                    !record.isDeleted, let partition = record.partition,
                     let tenant = image.tenancy.owner(of: record.name)
                 else { return nil }
                 return (record.group, Name(tenant: tenant.id, partition: partition))

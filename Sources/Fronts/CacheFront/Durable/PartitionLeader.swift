@@ -18,7 +18,7 @@ final class PartitionLeader {
     final class Host {
         let context: FrontContext
         let node: CacheNode
-        let router: Router<CacheFront>
+        let threads: RoundThreads
         let waiters: WaiterTable
         var traffic = TrafficTable()
         var rounds = RoundResult.allCases.map { _ in UInt64(0) }
@@ -32,7 +32,7 @@ final class PartitionLeader {
         ) {
             self.context = context
             self.node = node
-            self.router = router
+            threads = RoundThreads(context, node: node, router: router)
             self.waiters = waiters
         }
     }
@@ -149,21 +149,25 @@ final class PartitionLeader {
         )
         running = Array(queue[..<count])
         queue.removeFirst(count)
-        let outcome = machine.inspect { round.run(on: $0, isOnShard: true) }
+        let outcome = machine.inspect { round.run(on: $0, mayTakeLong: false) }
         host.node.chargeTime(since: now.instant, to: tenant)
         guard outcome == nil else { return confirm(outcome) }
-        round.scripts = host.node.readerScripts
-        let (node, keyspace, post) = (host.node, machine.readable(), host.router.poster)
-        node.readerTurns.run(for: tenant, on: host.context.readers) { [round, tenant, group] in
-            let start = node.now().instant
-            let outcome = round.run(on: keyspace, isOnShard: false)
-            node.chargeTime(since: start, to: tenant)
-            post { $0.durable.didRun(outcome, in: group) }
+        let keyspace = machine.readable()
+        let mayBeShort = keyspace.evictedByteCount > 0 && !round.hasScripts
+        offload(round, on: keyspace, to: mayBeShort ? .readers : .longRounds)
+    }
+
+    private func offload(_ round: PartitionRound, on keyspace: Keyspace, to pool: RoundThreads.Pool)
+    {
+        host.threads.run(round, on: keyspace, of: group, in: pool) { [weak self] outcome in
+            guard let self else { return }
+            guard outcome == nil, pool == .readers else { return confirm(outcome) }
+            offload(round, on: keyspace, to: .longRounds)
         }
     }
 
     /// Has the keyspace commit the round's writes, or confirm that it has read the latest revision.
-    func confirm(_ outcome: PartitionRound.Outcome?) {
+    private func confirm(_ outcome: PartitionRound.Outcome?) {
         guard let outcome, let jobs = running else { return fail { _ in .rejected } }
         queue.insert(contentsOf: jobs[outcome.jobs.count...], at: 0)
         running = Array(jobs[..<outcome.jobs.count])

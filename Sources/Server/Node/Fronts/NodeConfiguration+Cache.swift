@@ -7,7 +7,7 @@ extension NodeConfiguration {
     /// The largest request and the largest reply fit while their buffers grow, unless the node is small.
     private static let cacheBufferBytesMin = 192 << 20
 
-    func cacheNode(shardCount: Int) -> CacheNode {
+    func cacheNode(shardCount: Int, longRounds: WorkerPool? = nil) -> CacheNode {
         var settings = CacheNode.Settings()
         settings.holdsPartitions = !listeners(of: .resp).isEmpty
         settings.shardCount = shardCount
@@ -22,7 +22,8 @@ extension NodeConfiguration {
         settings.transactionBytesMax = requestBytesMax
         settings.version = Version.number
         let (clock, wallClock) = (SystemClock(), SystemWallClock())
-        return CacheNode(settings, id: id, seed: SystemRandomSource().next()) {
+        let seed = SystemRandomSource().next()
+        return CacheNode(settings, id: id, seed: seed, longRounds: longRounds) {
             Moment(clock.now, milliseconds: wallClock.milliseconds)
         }
     }

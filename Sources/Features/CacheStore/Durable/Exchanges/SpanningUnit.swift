@@ -33,6 +33,9 @@ public final class SpanningUnit: PartitionExchange {
     private static let bytesPerSecond = 4 << 20
     private static let secondsMin = 2
 
+    /// The most time for a unit that has run out of it once.
+    private static let retrySecondsMax: UInt64 = 60
+
     public private(set) var outcome: Coordinator.Outcome?
     public private(set) var surcharge = Surcharge.zero
 
@@ -45,6 +48,12 @@ public final class SpanningUnit: PartitionExchange {
 
     /// Set after a conflict; partitions then prepare one at a time, and wait for locks without a deadlock.
     private var isOrdered = false
+
+    /// When the primary was last prepared, which starts the unit's time.
+    private var preparedAt = Instant.zero
+
+    /// The time of the second attempt, because a short request can take long on large collections.
+    private var retrySeconds: UInt8?
 
     /// Takes a batch of one unit for any partition of the prefix; an operation without keys runs in that one.
     public init(_ unit: [Operation], of batch: Batch, in prefix: DurablePrefix, id: LockID) {
@@ -91,10 +100,20 @@ public final class SpanningUnit: PartitionExchange {
 
     /// The time that the unit gets to commit, for which its keys stay locked if this node fails.
     private var seconds: UInt8 {
-        UInt8(
-            clamping: Self.secondsMin + operations.count / Self.operationsPerSecond + template.body
-                .count / Self.bytesPerSecond
-        )
+        let extra =
+            operations.count / Self.operationsPerSecond + template.body.count / Self.bytesPerSecond
+        return retrySeconds ?? UInt8(clamping: Self.secondsMin + extra)
+    }
+
+    /// Whether the primary has probably given up, so that the unit prepares again with more time; true only once.
+    private func extendsTime(at now: Instant) -> Bool {
+        // The primary's time began earlier, and the commit has yet to reach it.
+        let taken = (max(now, preparedAt).number - preparedAt.number + 250_000_000) / 1_000_000_000
+        guard retrySeconds == nil, taken >= seconds else { return false }
+        // The second attempt prepares one partition at a time.
+        let needed = (taken + 1) * UInt64(parts.count)
+        retrySeconds = max(seconds, UInt8(min(needed, Self.retrySecondsMax)))
+        return true
     }
 
     private var completed: Coordinator.Outcome {
@@ -154,8 +173,10 @@ public final class SpanningUnit: PartitionExchange {
                     failure ?? answer.first.map { .failed(CommandError(reply: $0)) } ?? .rejected
             }
         }
+        if asked.lowerBound == 0 { preparedAt = now }
         if isPrepared, asked.upperBound < parts.count { return prepare(from: asked.upperBound) }
         if isPrepared, case .failed = completed { (failure, isPrepared) = (completed, false) }
+        if isPrepared, extendsTime(at: now) { isPrepared = false }
         // Only this unit can commit, so its caller need not wait for the abort.
         outcome = failure
         guard !staged.isEmpty else { return finish(failure ?? .rejected) }

@@ -78,9 +78,9 @@ public struct PartitionRound: Sendable {
     public var jobs: [Job] = []
     public var sweeps = false
     public var scripts: ScriptEngine
+    public let tenant: TenantID
 
     private let memory: Memory?
-    private let tenant: TenantID
     private let now: Int64
     private let seed: UInt64
 
@@ -98,14 +98,16 @@ public struct PartitionRound: Sendable {
         self.seed = seed
     }
 
-    /// Returns nil if it needs an evicted value that the keyspace has no source for, or is too long for a shard.
-    public func run(on keyspace: Keyspace, isOnShard: Bool) -> Outcome? {
+    public var hasScripts: Bool { jobs.contains { $0.operations.contains(where: \.isScript) } }
+
+    /// Returns nil if it needs an evicted value that the keyspace has no source for, or is long and may not be.
+    public func run(on keyspace: Keyspace, mayTakeLong: Bool) -> Outcome? {
         let revision = keyspace.revision
         var memory = memory.flatMap { $0.revision == revision ? $0 : nil } ?? Memory(at: revision)
         let rows = RowSet(
-            keyspace,
+            keyspace.rowTable,
             expectedChanges: min(1_024, jobs.reduce(0) { $0 + $1.operations.count }),
-            mayTakeLong: !isOnShard
+            mayTakeLong: mayTakeLong
         )
         let keys = DurableKeys(rows, of: tenant, now: now, seed: seed)
         var runner = JobRunner(in: keys, versions: memory.versions, scripts: scripts)

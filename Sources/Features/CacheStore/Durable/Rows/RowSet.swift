@@ -39,7 +39,7 @@ final class RowSet {
         }
     }
 
-    let base: Keyspace
+    let base: RowTable
     private(set) var failure: Failure?
 
     /// The size of all changes, and of those since `beginUnit`.
@@ -55,10 +55,10 @@ final class RowSet {
     private var latest: [ByteSlice: Int] = [:]
 
     /// The base with the first changes of the log; only queries by rank bring it up to date.
-    private var ordered: (keyspace: Keyspace, changeCount: Int)
+    private var ordered: (table: RowTable, changeCount: Int)
     private var collectionCount: UInt64 = 0
 
-    init(_ base: Keyspace, expectedChanges: Int, mayTakeLong: Bool) {
+    init(_ base: RowTable, expectedChanges: Int, mayTakeLong: Bool) {
         self.mayTakeLong = mayTakeLong
         log.reserveCapacity(expectedChanges)
         latest.reserveCapacity(expectedChanges)
@@ -185,12 +185,12 @@ final class RowSet {
         fail(mayTakeLong ? .error(.tooMuchWork) : .needsThread)
     }
 
-    private var current: Keyspace {
+    private var current: RowTable {
         if ordered.changeCount < log.count {
-            ordered.keyspace.write(changes(from: ordered.changeCount))
+            ordered.table.write(changes(from: ordered.changeCount))
             ordered.changeCount = log.count
         }
-        return ordered.keyspace
+        return ordered.table
     }
 
     private func append(_ key: ByteSlice, _ value: ByteSlice?, size: Int) {

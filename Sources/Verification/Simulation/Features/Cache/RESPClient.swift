@@ -19,17 +19,19 @@ final class RESPClient: SimulationComponent {
         self.patientPermille = patientPermille
     }
 
-    /// Returns whether there is a connection.
-    func connect() -> Bool {
-        if network.random.happens(permille: 50) { connection.take()?.close() }
+    /// Returns whether there is a connection; a new one goes to `node`, or to any.
+    func connect(to node: SimulatedNode? = nil) -> Bool {
+        if network.random.happens(permille: 50) { close() }
         guard connection == nil else { return true }
         input = []
-        connection = network.cluster.reachableNodes.randomElement(using: &network.random)
+        connection = (node ?? network.cluster.reachableNodes.randomElement(using: &network.random))
             .flatMap { network.connect(to: $0, .resp, from: "10.0.0.1") }
         connection?.onBytes = { [weak self] in self?.receive($0) }
         connection?.onClose = { [weak self] in self?.finish(nil) }
         return connection != nil
     }
+
+    func close() { connection.take()?.close() }
 
     func send(_ command: [String], completion: @escaping (Reply?) throws -> Void) {
         send(pipeline: [command]) { try completion($0?.first) }
@@ -69,7 +71,7 @@ final class RESPClient: SimulationComponent {
     }
 
     private func finish(_ replies: [Reply]?) {
-        if replies == nil { connection.take()?.close() }
+        if replies == nil { close() }
         context.verify { try completion.take()?(replies) }
     }
 }

@@ -21,6 +21,13 @@ final class DurableClients: SimulationComponent {
         var isReadAtEnd = false
     }
 
+    /// Two strings that no random client writes; `far` is in the partition after that of `near`.
+    struct ReservedKeys {
+        fileprivate let group: Int
+        let near: String
+        let far: String
+    }
+
     /// How far a node's wall clock may be from the true time.
     static let skewMilliseconds: Int64 = 200
 
@@ -84,14 +91,47 @@ final class DurableClients: SimulationComponent {
 
     func check() throws(Violation) { for group in groups { try group.checker.check() } }
 
-    private func addGroup() -> Int {
+    func reserveKeys(from partition: Int) -> ReservedKeys {
+        let group = addGroup(of: .string, from: partition)
+        return ReservedKeys(group: group, near: groups[group].keys[0], far: groups[group].keys[2])
+    }
+
+    /// Sends a command on a new connection, and calls `next` if it succeeds.
+    func send(
+        _ command: [String],
+        on keys: ReservedKeys,
+        to node: SimulatedNode,
+        then next: @escaping () -> Void = {}
+    ) {
+        guard let client = patientClient(of: node) else { return }
+        let end = begin([command], on: keys.group, as: .durableCommand)
+        client.send(command) { reply in
+            end(reply.map { [$0] })
+            client.close()
+            if reply?.isError == false { next() }
+        }
+    }
+
+    func list(_ keys: ReservedKeys, at node: SimulatedNode) {
+        guard let client = patientClient(of: node) else { return }
+        list(keys.group, from: nil, by: client, then: client.close)
+    }
+
+    private func patientClient(of node: SimulatedNode) -> RESPClient? {
+        let client = RESPClient(network, patientPermille: 1_000)
+        return isFaulty && client.connect(to: node) ? client : nil
+    }
+
+    private func addGroup(of kind: ValueKind? = nil, from partition: Int? = nil) -> Int {
         let (number, skew) = (groups.count, Self.skewMilliseconds)
         let keys = [0, 0, 1, 2].enumerated().map { index, offset in
-            "\(prefix.bytes.text)\(number):\(index)\(tags[(number + offset) % tags.count])"
+            let tag = tags[((partition ?? number) + offset) % tags.count]
+            return "\(prefix.bytes.text)\(number):\(index)\(tag)"
         }
         let origin = context.wallMilliseconds - Int64(now / 1_000_000)
         let checker = CacheUnitChecker(clockAtZero: origin - skew...origin + skew)
-        groups.append(KeyGroup(kind: random.pick(ValueKind.allCases), keys: keys, checker: checker))
+        let kind = kind ?? random.pick(ValueKind.allCases)
+        groups.append(KeyGroup(kind: kind, keys: keys, checker: checker))
         return number
     }
 
@@ -120,7 +160,7 @@ final class DurableClients: SimulationComponent {
         switch random.below(groups[group].checker.acceptsWrites ? 24 : 8) {
         case 0..<3: send([read(key, kind)], to: group, by: client, as: .durableCommand)
         case 3..<6: readAll(of: group, by: client)
-        case 6..<8: list(group, from: random.pick([nil, "0"]), by: client)
+        case 6..<8: list(group, from: random.pick([nil, "0"]), by: client) { self.proceed(client) }
         case 8..<11: send([change(key, kind)], to: group, by: client, as: .durableCommand)
         case 11:
             let commands = [change(key, kind), change(random.pick(keys), kind), read(key, kind)]
@@ -208,12 +248,17 @@ final class DurableClients: SimulationComponent {
     }
 
     /// Sends `KEYS`, or with a cursor all the calls of a `SCAN`.
-    private func list(_ group: Int, from cursor: String?, by client: RESPClient) {
+    private func list(
+        _ group: Int,
+        from cursor: String?,
+        by client: RESPClient,
+        then finish: @escaping () -> Void
+    ) {
         let (keys, pattern) = (groups[group].keys, "\(prefix.bytes.text)\(group):*")
         let ends = keys.map { begin([["LISTED", $0]], on: group, as: .durableKeysListed) }
         func ask(from cursor: String?, found: [Reply]) {
             let command = cursor.map { ["SCAN", $0, "MATCH", pattern, "COUNT", "20"] }
-            client.send(command ?? ["KEYS", pattern]) { [self] reply in
+            client.send(command ?? ["KEYS", pattern]) { reply in
                 let parts = reply?.elements ?? []
                 let found = found + (cursor == nil ? parts : parts.last?.elements ?? [])
                 if cursor != nil, let next = parts.first?.text, next != "0" {
@@ -223,7 +268,7 @@ final class DurableClients: SimulationComponent {
                     let flag = Reply.integer(found.contains { $0.text == key } ? 1 : 0)
                     end(reply.map { [$0.isError ? $0 : flag] })
                 }
-                proceed(client)
+                finish()
             }
         }
         ask(from: cursor, found: [])

@@ -69,8 +69,8 @@ final class DurableWorkload: SimulationComponent, SimulatedFeature, NodeObserver
 
     func fronts(of node: SimulatedNode) -> [FrontFactory] {
         let cache = CacheNode.simulated(on: node, in: context, seed: random.next()) { [context] in
-            // The wall clock steps back and forth within a burst or two, and differs between nodes.
-            let step = (Int64(context.now / 70_000_000) + Int64(node.index)) % 3 - 1
+            // The wall clock steps back and forth several times per tick, and differs between nodes.
+            let step = (Int64(context.now / 13_000_000) + Int64(node.index)) % 3 - 1
             return step * DurableClients.skewMilliseconds
         }
         caches[node.index] = cache
@@ -106,7 +106,7 @@ final class DurableWorkload: SimulationComponent, SimulatedFeature, NodeObserver
                 let revisions = replicas.map(\.revision)
                 return Violation(.convergence, "\(partition) has \(hashes) at \(revisions)")
             }
-            if let row = try leftover(in: keyspace) {
+            if let row = try leftover(in: keyspace.rowTable) {
                 return Violation(
                     .durableCleanup,
                     "group \(partition.group) still has the row \(row.key[0..<1].text) \(row.key.array)"
@@ -124,6 +124,7 @@ final class DurableWorkload: SimulationComponent, SimulatedFeature, NodeObserver
             host.monitors.catalog.featureGroups = placements.keys.sorted()
             clients.start()
             observe()
+            race()
             return disturb()
         }
         schedule(after: Self.pollNanoseconds) { self.createPrefix() }
@@ -167,7 +168,7 @@ final class DurableWorkload: SimulationComponent, SimulatedFeature, NodeObserver
                 mark(.durablePartitionMoved)
             }
             guard let keyspace = cluster.leader(of: group)?.keyspace(group) else { continue }
-            for row in keyspace.rows(at: keyspace.rank(of: "t")..<keyspace.rank(of: "u")) {
+            for row in keyspace.rowTable.transactions {
                 let since = records[row.key] ?? now
                 records[row.key] = since
                 if now >= since + Self.staleNanoseconds { mark(.durableTransactionStale) }
@@ -196,16 +197,7 @@ final class DurableWorkload: SimulationComponent, SimulatedFeature, NodeObserver
                 to: targets
             )
             propose(.movesStarted([move]))
-        case .transfer:
-            let successor = random.pick(partition.replicas.filter { $0 != leader.id })
-            log("node \(leader.id) is to transfer group \(group) to node \(successor)")
-            leader.process?.owner(of: group).call {
-                $0.transferLeadership(
-                    of: group,
-                    to: successor,
-                    for: DirectCaller.anonymous.waiter()
-                )
-            }
+        case .transfer: transfer(partition, from: leader)
         case .kill:
             // The node returns soon, so it need not leave a majority.
             let node = random.pick(cluster.awakeNodes)
@@ -220,6 +212,37 @@ final class DurableWorkload: SimulationComponent, SimulatedFeature, NodeObserver
         }
     }
 
+    /// Begins a race just before a burst, when the replicas have caught up and no round is under way.
+    private func race() {
+        guard isFaulty else { return }
+        let period = options.clientPause
+        schedule(after: 10 * period - (now + period / 4) % period) { self.race() }
+        let (kind, partitions) = (random.below(8), partitions)
+        let index = kind < 2 ? 1 : random.below(prefix.partitionCount)
+        guard partitions.count == prefix.partitionCount, case let group = partitions[index].group,
+            let leader = cluster.leader(of: group), leader.isAwake(at: now)
+        else { return }
+        let races = DurableRaces(host: host, clients: clients)
+        switch kind {
+        case 0..<2: races.listBeforeCommitArrives(at: leader, of: group)
+        case 2..<4:
+            transfer(partitions[index], from: leader)
+            races.useFormerLeader(leader, of: group, partition: index, writes: kind == 2)
+        case 4 where random.happens(permille: 500):
+            races.delayAcknowledgements(to: leader, partition: index)
+        default: races.readAroundExpiry(at: leader, partition: index)
+        }
+    }
+
+    private func transfer(_ partition: ReplicatedGroup, from leader: SimulatedNode) {
+        let group = partition.group
+        let successor = random.pick(partition.replicas.filter { $0 != leader.id })
+        log("node \(leader.id) is to transfer group \(group) to node \(successor)")
+        leader.process?.owner(of: group).call {
+            $0.transferLeadership(of: group, to: successor, for: DirectCaller.anonymous.waiter())
+        }
+    }
+
     private func propose(_ record: ClusterRecord) {
         guard let leader = cluster.leader(of: .control), leader.isAwake(at: now) else { return }
         log("node \(leader.id) proposes \(record)")
@@ -229,15 +252,15 @@ final class DurableWorkload: SimulationComponent, SimulatedFeature, NodeObserver
     /// A row of a transaction, of a deleted collection, or of a key that has yet to expire.
     ///
     /// It reads the rows as docs/design/durable.md describes them.
-    private func leftover(in keyspace: Keyspace) throws(Violation) -> Row? {
-        let rows = keyspace.rows(at: 0..<Int.max)
+    private func leftover(in table: RowTable) throws(Violation) -> Row? {
+        let rows = table.rows(at: 0..<Int.max)
         var owners: [[UInt8]] = []
         for row in rows where row.key.hasPrefix("m") {
-            guard let metadata = try? keyspace.value(of: row).array else {
+            guard let metadata = try? table.value(of: row).array else {
                 throw Violation(.valueDurability, "the row \(row.key.array) is not in memory")
             }
             let key = ByteSlice([UInt8(ascii: "k")] + row.key.array.dropFirst())
-            guard metadata.prefix(8).allSatisfy({ $0 == 0 }), keyspace.row(key) != nil else {
+            guard metadata.prefix(8).allSatisfy({ $0 == 0 }), table.row(key) != nil else {
                 return row
             }
             let id = metadata.dropFirst(9).drop { $0 >= 0x80 }.dropFirst()

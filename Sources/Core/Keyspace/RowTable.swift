@@ -38,8 +38,11 @@ public struct RowWrites: Sendable {
     }
 }
 
-// A keyspace as an ordered map without history, which is how a durable prefix uses it (ADR 114).
-extension Keyspace {
+/// A keyspace's keys as an ordered map without history, for a durable prefix (ADR 114); copying is O(1).
+public struct RowTable: Sendable {
+    public fileprivate(set) var revision: Revision
+    fileprivate var history: KeyHistory
+
     public func row(_ key: ByteSlice) -> Row? { history.liveVersion(of: key).map(Row.init) }
 
     /// The number of rows before `key`.
@@ -82,6 +85,10 @@ extension Keyspace {
         }
         revision = revision.next
     }
+}
+
+extension Keyspace {
+    public var rowTable: RowTable { RowTable(revision: revision, history: history) }
 
     /// Also compacts; the response has not `succeeded` if the keyspace has left the base revision.
     mutating func write(_ request: RowWrites) throws(KeyspaceError) -> TxnResponse {
@@ -91,7 +98,11 @@ extension Keyspace {
             _ = try compact(CompactionRequest(revision: revision.number))
         }
         sweep(limit: .max)
-        write(request.changes)
+        // Moved, because a second reference would make each change copy its path through the tree.
+        var table = RowTable(revision: revision, history: exchange(&history, with: KeyHistory()))
+        table.write(request.changes)
+        revision = table.revision
+        swap(&history, &table.history)
         _ = try compact(CompactionRequest(revision: revision.number))
         return TxnResponse(header: header, succeeded: true)
     }

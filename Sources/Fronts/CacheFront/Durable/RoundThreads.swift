@@ -1,0 +1,66 @@
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletSessions
+
+/// Runs the rounds that one shard cannot run itself.
+///
+/// The node's readers serve every keyspace, so they take only rounds that are short apart from the disk.
+final class RoundThreads {
+    enum Pool {
+        case readers
+
+        /// For units that take up to seconds, and for scripts, which wait for one another.
+        case longRounds
+    }
+
+    typealias Completion = (PartitionRound.Outcome?) -> Void
+
+    private let context: FrontContext
+    private let node: CacheNode
+    private let router: Router<CacheFront>
+
+    /// Where there are tenants, each gets half of these limits.
+    private let readerGate = JobGate(limit: 4, limitsSoleTenant: true)
+    private let longGate = JobGate(limit: 2)
+    private var completions: [GroupID: Completion] = [:]
+
+    init(_ context: FrontContext, node: CacheNode, router: Router<CacheFront>) {
+        self.context = context
+        self.node = node
+        self.router = router
+    }
+
+    /// Calls `completion` on the shard, with nil if the round is too long for the pool.
+    func run(
+        _ round: PartitionRound,
+        on keyspace: Keyspace,
+        of group: GroupID,
+        in pool: Pool,
+        completion: @escaping Completion
+    ) {
+        let holder = context.shard.metadata?.tenancy.holder(of: round.tenant) ?? .soleTenant
+        let (gate, threads) =
+            pool == .readers
+            ? (readerGate, context.readers) : (longGate, node.longRounds ?? context.readers)
+        precondition(completions[group] == nil, "a partition runs one round at a time")
+        completions[group] = { outcome in
+            gate.finish(for: holder)
+            completion(outcome)
+        }
+        var round = round
+        round.scripts = node.offShardScripts
+        gate.submit(for: holder) { [round, node, post = router.poster] in
+            let ticket = threads.submit(.continuation) {
+                let start = node.now().instant
+                let outcome = round.run(on: keyspace, mayTakeLong: pool == .longRounds)
+                node.chargeTime(since: start, to: round.tenant)
+                post { $0.durable.threads.completions.removeValue(forKey: group)?(outcome) }
+            }
+            return ticket != nil
+        }
+    }
+}
