@@ -23,6 +23,7 @@ SSHD = (
     "[Service]\nRuntimeDirectory=sshd\n"
     "ExecStart={} -D -e -f /dev/null -h /root/host-key -o StrictModes=no -o 'Subsystem=sftp internal-sftp'\n"
 )
+OWN_FILES = ("opt/martlet/keys/wrapping", "opt/martlet/first.tar.gz")
 CRASH_WHEN_READY = "{ until curl -fs 10.0.0.1:8080/readyz; do sleep 1; done; sleep 4; kill -9 $$; } &"
 
 
@@ -41,7 +42,7 @@ class Operator:
             "root/.ssh/authorized_keys": (self.folder / "key.pub").read_text(),
             "etc/systemd/system/sshd.service": SSHD.format(self.sshd),
             "etc/systemd/system/multi-user.target.d/ssh.conf": "[Unit]\nWants=sshd.service\n",
-        }
+        } | dict.fromkeys(OWN_FILES, "mine")
         host = self.hosts[name] = self.lan.add(name, f"10.0.0.{name[1]}", [self.sshd.parents[1]], files)
         os.link(self.folder / "bin/martlet", host.root / "opt/real")
         host.shell(f"{self.sshd.parent}/ssh-keygen -q -t ed25519 -N '' -f /root/host-key")
@@ -51,7 +52,7 @@ class Operator:
         """A release whose program is a script, and so is quick to pack."""
         return make_tarball(self.folder, name, script=f'#!/bin/bash\n{script}\nexec /opt/real "$@"\n')
 
-    def start(self, *flags, tarball=None, **variables):
+    def start(self, *flags, tarball=None, play=None, **variables):
         tarball = tarball or self.tarball
         variables = {
             "martlet_tarball": str(tarball),
@@ -86,7 +87,7 @@ class Operator:
             "--diff",
             *flags,
         ]
-        command = self.lan.network.command(*words, "-i", inventory, ANSIBLE / "site.yml")
+        command = self.lan.network.command(*words, "-i", inventory, play or ANSIBLE / "site.yml")
         return Process(command, self.folder / f"run-{len(list(self.folder.glob('run-*')))}.log", env)
 
     def run(self, *flags, fails=None, **options):
@@ -111,7 +112,8 @@ class Operator:
 
     def runs(self, name, tarball):
         digest = hashlib.sha256(tarball.read_bytes()).hexdigest()
-        script = f"systemctl is-active martlet; cmp /opt/martlet/{digest}/bin/martlet /usr/local/bin/martlet"
+        program = f"/opt/martlet/.releases/{digest}/bin/martlet"
+        script = f"systemctl is-active martlet; cmp {program} /usr/local/bin/martlet"
         return self.hosts[name].shell(script, check=False).returncode == 0
 
     def check_cluster(self):
@@ -123,6 +125,8 @@ class Operator:
             (name, "up", True) for name in self.hosts
         ]
         assert "blue" in self.admin("kv", "get", "color")
+        for host in self.hosts.values():
+            assert all((host.root / file).read_text() == "mine" for file in OWN_FILES)
 
 
 @pytest.fixture(scope="module")
@@ -138,9 +142,16 @@ def operator(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def cluster(operator):
-    """The first run is killed once it has started the founders."""
+    """In the first run, n3 exits before it has data. The second is killed once it has started all."""
+    fault = operator.hosts["n3"].root / "etc/systemd/system/martlet.service.d/fault.conf"
+    fault.parent.mkdir()
+    fault.write_text("[Service]\nExecStartPre=/bin/false\n")
+    operator.run(fails="the node has exited")
+    key = (operator.certs / "nodes/n3/server.key").read_text()
+    fault.unlink()
     operator.interrupt(lambda log: "Wait until the founder is ready" in log)
     operator.run()
+    assert (operator.certs / "nodes/n3/server.key").read_text() == key
     operator.admin("kv", "put", "color", "blue")
     return operator
 
@@ -155,9 +166,14 @@ def test_the_role_passes_ansible_lint(tmp_path):
 def test_mistakes_before_the_first_run_change_nothing(operator):
     operator.run(martlet_sha256="0" * 64, fails="but martlet_sha256 is")
     operator.run("--limit", "n1,n2", fails="founding one needs n3 too")
-    assert operator.run("--check") > 0
+    play, role = operator.folder / "play.yml", {"role": str(ANSIBLE / "roles/martlet")}
+    address = {"martlet_address": "10.0.0.1{{ inventory_hostname[1] }}"}
+    for place in ({"roles": [role], "vars": address}, {"roles": [role | address]}):
+        play.write_text(json.dumps([{"hosts": "martlet", "gather_facts": False} | place]))
+        operator.run("--check", play=play, fails="Move martlet_address")
+    assert operator.run("--check", **address) > 0
     assert not operator.certs.exists()
-    assert not any((host.root / "opt/martlet").exists() for host in operator.hosts.values())
+    assert not any((host.root / "opt/martlet/.releases").exists() for host in operator.hosts.values())
 
 
 def test_a_cluster_is_secured_and_a_second_run_changes_nothing(cluster):
@@ -185,6 +201,18 @@ def test_an_unhealthy_canary_is_rolled_back(cluster, fault):
     cluster.run(tarball=broken, martlet_canary_seconds=60, fails="n1 was unhealthy")
     assert cluster.runs("n1", cluster.tarball) and cluster.starts("n2", "n3") == before
     cluster.check_cluster()
+
+
+def test_a_store_that_the_service_cannot_write_stops_at_the_canary(cluster):
+    before, settings = cluster.starts("n2", "n3"), {"backup-store": "/mnt/backups"}
+    for host in cluster.hosts.values():
+        host.shell("install -d -o martlet /mnt/backups")
+    cluster.run(martlet_settings=settings, fails="cannot use this store")
+    assert cluster.starts("n2", "n3") == before
+    unit = cluster.hosts["n1"].root / "etc/systemd/system/martlet.service.d"
+    unit.mkdir()
+    (unit / "store.conf").write_text("[Service]\nReadWritePaths=/mnt/backups\n")
+    cluster.run("--limit", "n1", martlet_settings=settings)
 
 
 def test_no_node_is_restarted_while_another_is_down(cluster):
@@ -222,6 +250,12 @@ def test_a_founder_with_a_new_disk_joins_only_after_its_removal(cluster):
     cluster.admin("cluster", "remove", "n2", "--yes", "--accept", "unchecked")
     cluster.run("--limit", "n2")
     cluster.check_cluster()
+
+
+def test_a_wrong_certificate_reaches_no_node(cluster, tmp_path):
+    certs = shutil.copytree(cluster.certs, tmp_path / "certs")
+    run(MARTLET, "certs", "issue", "--dir", certs, "--force", "-y", "--node=n1=10.0.0.1", "--node=n3=n3.test")
+    assert cluster.run(martlet_certs=str(certs), fails="No certificate was copied") == 0
 
 
 def test_stopped_nodes_start_with_renewed_certificates(cluster):

@@ -2,23 +2,33 @@
 
 import json
 import runpy
+import shutil
 from base64 import b64encode
 
 import pytest
 
 from harness import MARTLET, ROOT, run
 
-FILTERS = runpy.run_path(str(ROOT / "Deploy/ansible/roles/martlet/filter_plugins/martlet.py"))
+ROLE = ROOT / "Deploy/ansible/roles/martlet"
+FILTERS = runpy.run_path(str(ROLE / "filter_plugins/martlet.py"))
 survey, plan, turns = (FILTERS[name] for name in ("survey", "plan", "turns"))
 NAMES = ["n1", "n2", "n3"]
 CA = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
 HEALTH = json.dumps({"nodes": [{"name": name, "id": f"0a{name[1]}"} for name in NAMES]})
+GIVEN = {"address": None, "certs": "c", "group": "g", "settings": {}, "canary_seconds": 0}
+GIVEN["wait_seconds"] = "600"
 
 
 def host(number, member="", **files):
-    state = {key: b64encode(files.get(key, "").encode()).decode() for key in ("live", "good", "ca", "tls")}
+    keys = ("live", "good", "ca", "client_ca", "tls", "releases")
+    state = {key: b64encode(files.get(key, "").encode()).decode() for key in keys}
     output = json.dumps(state | {"id": member, "running": member != ""})
-    return {"ansible_host": f"10.0.0.{number}", "martlet_inspection": {"stdout": f"Welcome\r\n{output}\r\n"}}
+    inspection = {"stdout": f"Welcome\r\n{output}\r\n"}
+    return {"ansible_host": f"10.0.0.{number}", "martlet_inspection": inspection, "martlet_given": GIVEN}
+
+
+def at(address):
+    return {"martlet_address": address, "martlet_given": GIVEN | {"address": address}}
 
 
 @pytest.fixture
@@ -58,8 +68,8 @@ def test_mistakes_are_refused(hosts, tmp_path):
     assert "Mount its volume" in problem({"n1": host(1)})
     assert "adopts no node" in problem({"n1": host(1, "a1", live="name: n1\n")})
     assert "same address" in problem({"n4": host(1)})
-    assert "not an IP address" in problem({"n4": host(4) | {"martlet_address": "n4.example.org"}})
-    assert "changes no name or address" in problem({"n1": hosts["n1"] | {"martlet_address": "10.0.0.9"}})
+    assert "not an IP address" in problem({"n4": host(4) | at("n4.example.org")})
+    assert "changes no name or address" in problem({"n1": hosts["n1"] | at("10.0.0.9")})
     assert "Remove data-dir, join" in problem({}, settings={"data_dir": "/srv", "join": "10.0.0.2:2380"})
     assert "Set martlet_certs" in problem({}, certs=tmp_path / "lost")
     (tmp_path / "nodes/n1/peer-ca.pem").write_text(CA + CA.replace("AAAA", "BBBB"))
@@ -82,8 +92,86 @@ def test_the_node_reads_the_settings(hosts, tmp_path):
     listener = {"protocol": "kafka", "name": "sasl", "address": "10.0.0.4:9093", "tls": True}
     settings = {"rack": 'zone "é": #1', "max-txn-ops": 256, "listeners": [listener]}
     settings["listener"] = "protocol=resp,address=10.0.0.4:6379"
-    hosts["n4"] = host(4) | {"martlet_address": "fd00::4"}
+    hosts["n4"] = host(4) | at("fd00::4")
     (tmp_path / "settings").write_text(decide(hosts, tmp_path, "n4", settings=settings)["settings"])
     shown = run(MARTLET, "config", "show", "--config", tmp_path / "settings").stdout
     for text in (settings["rack"], "[fd00::4]:8443", "10.0.0.4:9093", "10.0.0.4:6379", "10.0.0.3:2380"):
         assert text in shown
+
+
+@pytest.mark.parametrize("key", GIVEN)
+def test_a_variable_that_cannot_be_applied_is_refused(hosts, tmp_path, key):
+    hosts["n2"]["martlet_given"] = GIVEN | {key: "5m"}
+    assert f"martlet_{key}" in decide(hosts, tmp_path, "n1")["problem"]
+
+
+def test_another_installation_is_refused_even_without_data(hosts, tmp_path):
+    def problem(**files):
+        return decide(hosts | {"n4": host(4, **files)}, tmp_path, "n4")["problem"]
+
+    assert "adopts no node" in problem(live="data-dir: /srv/martlet\n")
+    assert "adopts no node" in problem(tls="0  /etc/martlet/tls/server.key\n")
+    assert problem(tls="0  /etc/martlet/tls/server.key\n", releases="old") == ""
+    assert problem(tls="0  /etc/martlet/tls/vault.pem\n") == ""
+    unmounted = "# release: old\nname: n4\npeer: 10.0.0.4:2380\n"
+    assert "is not the CA of n4" in problem(live=unmounted, good=unmounted, ca=CA.replace("AAAA", "BBBB"))
+
+
+def test_only_the_roles_old_releases_are_deleted(tmp_path):
+    script = (ROLE / "files/martlet-node").read_text()
+    for folder in ("/etc/martlet", "/opt/martlet", "/var/lib/martlet"):
+        script = script.replace(folder, f"{tmp_path}{folder}")
+        (tmp_path / folder[1:]).mkdir(parents=True)
+    opt, old, new = tmp_path / "opt/martlet", "a" * 64, "b" * 64
+    kept = {"keys", old, f".releases/{old}.saved", f".releases/{new}"}
+    everything = kept | {f".releases/{old}"}
+    for folder in everything:
+        (opt / folder).mkdir(parents=True)
+        (opt / folder / "install").touch()
+    for settings, left in (("name: n1\n", everything), (f"# release: {new}\n", kept)):
+        (tmp_path / "etc/martlet/martlet.yaml").write_text(settings)
+        run("bash", "-c", script, "martlet-node", "commit", check=left is kept)
+        assert {str(file.parent.relative_to(opt)) for file in opt.rglob("install")} == left
+
+
+def test_certificates_are_checked_before_they_are_copied(tmp_path):
+    def issue(certs, address="10.0.0.1", member="a1"):
+        names = (f"--node=n1={address}", f"--member-id={member}", "--client=admin")
+        run(MARTLET, "certs", "issue", "--dir", certs, "--force", "--yes", *names)
+
+    def problem(certs):
+        cluster = {"founding": False, "hosts": {"n1": node}, "addresses": {"n1": "10.0.0.1"}}
+        return FILTERS["tls_problem"](cluster, certs)
+
+    ours, other = tmp_path / "ours", tmp_path / "other"
+    for certs in (ours, other):
+        run(MARTLET, "certs", "init", "--dir", certs)
+        issue(certs)
+    cas = {"ca": "peer-ca.pem", "client_ca": "client-ca.pem"}
+    node = {"id": "a1", "has_data": True} | {key: (ours / file).read_text() for key, file in cas.items()}
+    assert problem(ours) == ""
+    for file in (*(f"nodes/n1/{name}" for name in FILTERS["TLS_FILES"]), "clients/admin.pem"):
+        shutil.move(ours / file, tmp_path / "saved")
+        assert problem(ours), file
+        for wrong in (b"", b"\xff", (other / file).read_bytes()):
+            (ours / file).write_bytes(wrong)
+            assert problem(ours), file
+        shutil.move(tmp_path / "saved", ours / file)
+    issue(ours, address="n1.test")
+    assert "not valid for '10.0.0.1'" in problem(ours)
+    issue(ours, member="b2")
+    assert "--member-id a1" in problem(ours)
+    # New CAs pass once the host trusts them.
+    for key, file in reversed(cas.items()):
+        assert f"{file} on n1" in problem(other)
+        node[key] += (other / file).read_text()
+    assert problem(other) == ""
+
+
+def test_only_new_stores_are_tested(hosts, tmp_path):
+    settings = {"backup-store": "/mnt/b", "object-store": "s3://data", "object-store-region": "r"}
+    new = decide(hosts, tmp_path, "n1", settings=settings)
+    bucket = ["--object-store=s3://data", "--object-store-region=r"]
+    assert new["stores"] == [["--object-store=/mnt/b"], bucket]
+    hosts["n1"] = host(1, "a1", live=new["settings"], good=new["settings"])
+    assert decide(hosts, tmp_path, "n1", "new", settings)["stores"] == []

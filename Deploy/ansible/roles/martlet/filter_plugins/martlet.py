@@ -2,8 +2,10 @@
 
 import json
 import re
+import ssl
 from base64 import b64decode
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from hashlib import sha256
 from ipaddress import ip_address
 from pathlib import Path
@@ -25,6 +27,8 @@ class Refusal(Exception):
 def survey(hostvars: Record, group: list[str], batch: list[str], certs: str) -> Record:
     """What the inventory's `group` and the reachable hosts in `batch` say about the cluster."""
     try:
+        for name in batch:
+            _check_variables(name, hostvars[name], hostvars[batch[0]]["martlet_given"])
         addresses = {name: _address(name, hostvars[name]) for name in group}
         if len(set(addresses.values())) < len(addresses):
             raise Refusal(f"Two hosts have the same address: {addresses}.")
@@ -49,6 +53,23 @@ def survey(hostvars: Record, group: list[str], batch: list[str], certs: str) -> 
     }
 
 
+def _check_variables(name: str, variables: Record, first: Record) -> None:
+    given = variables["martlet_given"]
+    if given["address"] != variables.get("martlet_address"):
+        raise Refusal(
+            f"Move martlet_address of {name} from the play or role to the inventory: "
+            "a run also needs the addresses of the hosts that it leaves out."
+        )
+    for key in ("certs", "group"):
+        if given[key] != first[key]:
+            raise Refusal(f"martlet_{key} must be the same for all hosts, but {name} has {given[key]}.")
+    for key in ("canary_seconds", "wait_seconds"):
+        if not str(given[key]).isdecimal():
+            raise Refusal(f"martlet_{key} of {name} must be a whole number, not '{given[key]}'.")
+    if not isinstance(given["settings"], Mapping):
+        raise Refusal(f"martlet_settings of {name} must be a mapping, such as {{rack: a}}.")
+
+
 def _address(name: str, variables: Record) -> str:
     address = variables.get("martlet_address") or variables.get("ansible_host") or name
     try:
@@ -64,7 +85,7 @@ def _at(address: str, port: int) -> str:
 def _host(output: str) -> Record:
     """Decodes `martlet-node inspect`, whose terminal may also have the output of a login script."""
     host = json.loads(output[output.rindex("{") : output.rindex("}") + 1])
-    files = {key: b64decode(host[key]).decode() for key in ("live", "good", "ca", "tls")}
+    files = {key: b64decode(host[key]).decode() for key in ("live", "good", "ca", "client_ca", "tls")}
     return {**host, **files, "has_data": host["id"] != ""}
 
 
@@ -78,15 +99,23 @@ def _certificates(pem: str) -> set[str]:
 
 
 def _check_host(name: str, host: Record, address: str, certs: Path) -> None:
-    if not host["has_data"]:
+    # The role unpacks a release before it copies any key.
+    has_other_keys = not host["releases"] and any(f"{TLS}/{file}\n" in host["tls"] for file in TLS_FILES)
+    is_used = host["has_data"] or host["running"] or host["live"] or has_other_keys
+    if is_used and not host["live"].startswith(HEADER):
+        raise Refusal(
+            f"{name} has the data, service, settings or keys of another installation. The role adopts no "
+            "node. If that one is unused, stop it and move its files from /etc/martlet and /var/lib/martlet."
+        )
+    # A node whose volume is not mounted still belongs to its cluster.
+    if not host["has_data"] and not host["good"]:
         return
-    if not host["live"].startswith(HEADER):
-        raise Refusal(f"{name} has Martlet data, but not this role's settings. The role adopts no node.")
     live = _parse(host["live"])
     if (live.get("name"), live.get("peer")) != (name, _at(address, 2380)):
         raise Refusal(
             f"The node on {name} is {live.get('name')} at {live.get('peer')}. "
-            "The role changes no name or address, so correct the inventory."
+            "The role changes no name or address, so correct the inventory. "
+            "To reuse the host of a removed node, empty its /etc/martlet and /var/lib/martlet."
         )
     # While a CA is rotated, one of the files has both the old and the new one.
     ca = certs / "nodes" / name / "peer-ca.pem"
@@ -145,6 +174,7 @@ def plan(cluster: Record, name: str, health: str, release: str, extra: Record) -
         "action": action,
         "settings": settings,
         "peer": _at(addresses[name], 2380),
+        "stores": [store for store in _stores(settings) if store not in _stores(good)],
         "is_suspect": not host["running"] or host["live"] != good,
         # The report names a member by its ID until it has started.
         "unstarted": [member for member, label in members.items() if label.lstrip("0") == member],
@@ -181,11 +211,74 @@ def _settings(name: str, address: str, membership: Record, release: str, good: s
     return f"{HEADER}{release}\n# Ansible overwrites this file.\n{''.join(lines)}"
 
 
+def _stores(settings: str) -> list[list[str]]:
+    """The flags of `object-store check` for each store. That command rejects those of other providers."""
+    values = {key: value for key, value in _parse(settings).items() if value not in ("", "null")}
+    stores = []
+    for store in sorted({values[key] for key in ("object-store", "backup-store") if key in values}):
+        keys = [key for key in values if key.startswith("object-store-") and "://" in store]
+        keys = [key for key in keys if key != "object-store-region" or store.startswith("s3://")]
+        stores.append([f"--object-store={store}", *(f"--{key}={values[key]}" for key in keys)])
+    return stores
+
+
 def turns(hostvars: Record, hosts: list[str]) -> list[str]:
     """Restarts come before joins, and begin with any node that an earlier run or a failure left behind."""
     plans = {name: hostvars[name].get("martlet_plan", {}) for name in hosts}
     waiting = [name for name in hosts if plans[name].get("action") in ("restart", "join")]
     return sorted(waiting, key=lambda name: (plans[name]["action"] == "join", not plans[name]["is_suspect"]))
+
+
+def tls_problem(cluster: Record, certs: str) -> str:
+    """Why the files in `certs` must not be copied, or "". Running nodes would all load them at once."""
+    hosts = {name: host for name, host in cluster["hosts"].items() if host["has_data"] or cluster["founding"]}
+    nodes = Path(certs, "nodes")
+    try:
+        # The copies are not simultaneous, so both the next and the installed CAs must accept a certificate.
+        peer_cas = dict(_ca(nodes / name / "peer-ca.pem") for name in hosts)
+        peer_cas |= {host["ca"]: f"{TLS}/peer-ca.pem on {name}" for name, host in hosts.items() if host["ca"]}
+        for name, host in hosts.items():
+            address, peer = cluster["addresses"][name], nodes / name / "peer.pem"
+            client_cas = dict(_ca(folder / "client-ca.pem") for folder in (Path(certs), nodes / name))
+            if host["client_ca"]:
+                client_cas[host["client_ca"]] = f"{TLS}/client-ca.pem on {name}"
+            for ca in client_cas.items():
+                _handshake(Path(certs, "clients/admin.pem"), nodes / name / "server.pem", address, *ca)
+            for ca in peer_cas.items():
+                names = _handshake(peer, peer, address, *ca)["subjectAltName"]
+                if host["id"] and ("URI", f"urn:martlet:member:{host['id']}") not in names:
+                    raise Refusal(f"{peer} is not for this member. Issue it with --member-id {host['id']}")
+    except (Refusal, OSError) as error:
+        return f"No certificate was copied: {error}. See docs/operations/certificates.md."
+    return ""
+
+
+def _ca(file: Path) -> tuple[str, str]:
+    return file.read_text(errors="replace"), str(file)
+
+
+def _handshake(client: Path, server: Path, address: str, ca: str, ca_name: str) -> Record:
+    """Runs mutual TLS in memory, with the keys beside the certificates. Returns the server's certificate."""
+
+    def context(protocol: int, certificate: Path) -> ssl.SSLContext:
+        result = ssl.SSLContext(protocol)
+        result.verify_mode = ssl.CERT_REQUIRED
+        # As in a node, an intermediate CA is a trust anchor.
+        result.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        result.load_verify_locations(cadata=ca.encode("ascii", "ignore").decode())
+        result.load_cert_chain(certificate, certificate.with_suffix(".key"), password="")
+        return result
+
+    up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
+    try:
+        caller = context(ssl.PROTOCOL_TLS_CLIENT, client).wrap_bio(down, up, server_hostname=address)
+        listener = context(ssl.PROTOCOL_TLS_SERVER, server).wrap_bio(up, down, server_side=True)
+        for end in (caller, listener) * 3:
+            with suppress(ssl.SSLWantReadError):
+                end.do_handshake()
+        return caller.getpeercert() or {}
+    except (OSError, ValueError) as error:
+        raise Refusal(f"TLS from {client} to {server} at {address} fails with {ca_name}: {error}") from None
 
 
 def changed_files(host: Record, folder: str) -> list[str]:
@@ -206,4 +299,5 @@ def in_sync(health: str, name: str) -> bool:
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
-        return {f"martlet_{each.__name__}": each for each in (survey, plan, turns, changed_files, in_sync)}
+        filters = (survey, plan, turns, tls_problem, changed_files, in_sync)
+        return {f"martlet_{each.__name__}": each for each in filters}

@@ -1,15 +1,23 @@
 - name: Stop unless every founder is prepared
   ansible.builtin.fail:
     msg: Another host has failed, so no node was started.
-  when: martlet_survey.hosts | difference(ansible_play_hosts) | length > 0
+  when: martlet_failed | length > 0
 
 - name: Start the founder
   ansible.builtin.script: martlet-node activate next
-  when: not martlet_host.running or martlet_host.live != martlet_plan.settings
 
 - name: Wait until the founder is ready
   ansible.builtin.script: "{{ martlet_await }} 0"
   changed_when: false
+
+- name: Test the stores
+  ansible.builtin.import_tasks: stores.yml
+
+# Once the cluster counts as founded, a founder without data looks like a member that has lost its disk.
+- name: Stop unless every founder is ready
+  ansible.builtin.fail:
+    msg: "{{ martlet_failed | join(', ') }} failed. Correct that, and run again to finish the cluster."
+  when: martlet_failed | length > 0
 
 - name: Require authentication
   ansible.builtin.command: "{{ martlet_cli }} cluster secure --admin admin --yes {{ martlet_as_admin }}"

@@ -41,5 +41,8 @@
   ansible.builtin.script: "{{ martlet_await }} 0"
   changed_when: false
 
+- name: Test the stores
+  ansible.builtin.import_tasks: stores.yml
+
 - name: Keep the release and the settings
   ansible.builtin.script: martlet-node commit

@@ -1,4 +1,4 @@
-- name: Check the tarball and the hosts
+- name: Check the hosts, the variables and the tarball
   ansible.builtin.import_tasks: survey.yml
 
 - name: Create the CAs and the first certificates
@@ -19,11 +19,18 @@
       run_once: true # noqa: run-once[task]
 
     - name: Issue a founder's certificates
-      ansible.builtin.command: >-
-        {{ martlet_cli }} certs issue --dir {{ martlet_certs_path | quote }} --force --yes
-        --node {{ inventory_hostname | quote }}={{ martlet_address_of_host }}
-      when: not martlet_host.has_data
-      changed_when: true
+      ansible.builtin.command:
+        cmd: >-
+          {{ martlet_cli }} certs issue --dir {{ martlet_certs_path | quote }}
+          --node {{ inventory_hostname | quote }}={{ martlet_address_of_host }}
+        creates: "{{ martlet_certs_path }}/nodes/{{ inventory_hostname }}/peer.pem"
+
+- name: Refuse certificates that would cut off a node
+  ansible.builtin.fail:
+    msg: "{{ martlet_problem }}"
+  vars:
+    martlet_problem: "{{ martlet_survey | martlet_tls_problem(martlet_certs_path) }}"
+  when: not (martlet_survey.founding and ansible_check_mode) and martlet_problem != ''
 
 - name: Put the release beside the running one
   when: martlet_release not in martlet_host.releases
@@ -31,7 +38,7 @@
     - name: Copy the tarball
       ansible.builtin.copy:
         src: "{{ martlet_tarball | expanduser | realpath }}"
-        dest: /opt/martlet/
+        dest: /opt/martlet/.releases/
         directory_mode: "0755"
         mode: "0644"
 
@@ -82,7 +89,7 @@
     dest: /etc/martlet/martlet.yaml.next
     group: martlet
     mode: "0640"
-    validate: /opt/martlet/{{ martlet_release }}/bin/martlet config show --config %s
+    validate: /opt/martlet/.releases/{{ martlet_release }}/bin/martlet config show --config %s
 
 - name: Show the plan
   ansible.builtin.debug:

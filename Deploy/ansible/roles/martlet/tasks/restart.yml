@@ -18,6 +18,9 @@
         cmd: "{{ martlet_await }} {{ martlet_canary_seconds | int if martlet_turn_number == 0 else 0 }}"
       changed_when: false
 
+    - name: Test the stores
+      ansible.builtin.import_tasks: stores.yml
+
     - name: Wait until the node's replicas are in sync
       ansible.builtin.command: "{{ martlet_cli }} cluster health -o json {{ martlet_as_admin }}"
       delegate_to: localhost

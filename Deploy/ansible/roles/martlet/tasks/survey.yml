@@ -1,22 +1,13 @@
-- name: Check the tarball
-  delegate_to: localhost
-  become: false
-  block:
-    - name: Compute the tarball's checksum
-      ansible.builtin.stat:
-        path: "{{ martlet_tarball | expanduser | realpath }}"
-        checksum_algorithm: sha256
-        get_mime: false
-      register: martlet_tarball_file
-      run_once: true # noqa: run-once[task]
-
-    - name: Refuse a wrong checksum
-      ansible.builtin.fail:
-        msg: >-
-          The SHA-256 of {{ martlet_tarball }} is
-          {{ martlet_tarball_file.stat.checksum | default('unknown, because that is not a readable file') }},
-          but martlet_sha256 is {{ martlet_sha256 }}.
-      when: martlet_tarball_file.stat.checksum | default('none') != martlet_release
+# hostvars lacks the variables of a play or a role.
+- name: Record the variables as the play sees them
+  ansible.builtin.set_fact:
+    martlet_given:
+      address: "{{ martlet_address | default(none) }}"
+      certs: "{{ martlet_certs_path }}"
+      group: "{{ martlet_group }}"
+      settings: "{{ martlet_settings }}"
+      canary_seconds: "{{ martlet_canary_seconds }}"
+      wait_seconds: "{{ martlet_wait_seconds }}"
 
 - name: Inspect the host
   ansible.builtin.script: martlet-node inspect
@@ -32,3 +23,22 @@
   ansible.builtin.fail:
     msg: "{{ martlet_survey.problem }}"
   when: martlet_survey.problem != ''
+
+- name: Check the tarball
+  delegate_to: localhost
+  become: false
+  block:
+    - name: Compute the tarball's checksum
+      ansible.builtin.stat:
+        path: "{{ martlet_tarball | expanduser | realpath }}"
+        checksum_algorithm: sha256
+        get_mime: false
+      register: martlet_tarball_file
+
+    - name: Refuse a wrong checksum
+      ansible.builtin.fail:
+        msg: >-
+          The SHA-256 of {{ martlet_tarball }} is
+          {{ martlet_tarball_file.stat.checksum | default('unknown, because that is not a readable file') }},
+          but martlet_sha256 is {{ martlet_sha256 }}.
+      when: martlet_tarball_file.stat.checksum | default('none') != martlet_release

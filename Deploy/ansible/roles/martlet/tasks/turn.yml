@@ -1,8 +1,6 @@
 - name: Stop after a failure, before the turn of {{ martlet_turn }}
   ansible.builtin.fail:
     msg: "{{ martlet_failed | join(', ') }} failed, so no further node is restarted or added."
-  vars:
-    martlet_failed: "{{ martlet_survey.hosts | difference(ansible_play_hosts) }}"
   when: martlet_failed | length > 0
 
 - name: Take the turn of {{ martlet_turn }}

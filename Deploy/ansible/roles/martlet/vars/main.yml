@@ -2,6 +2,7 @@ martlet_release: "{{ martlet_sha256 | trim | lower }}"
 martlet_certs_path: "{{ martlet_certs | expanduser | realpath }}"
 martlet_address_of_host: "{{ martlet_survey.addresses[inventory_hostname] }}"
 martlet_host: "{{ martlet_survey.hosts[inventory_hostname] }}"
+martlet_failed: "{{ martlet_survey.hosts | difference(ansible_play_hosts) }}"
 martlet_retries: "{{ (martlet_wait_seconds | int) // 2 }}"
 # The command line on the control machine, without its user's contexts.
 martlet_cli: env MARTLET_CONTEXTS=/dev/null MARTLET_CONTEXT= martlet
