@@ -188,7 +188,9 @@ Resources:
             n1=${Interface1.PrimaryPrivateIpAddress}
             n2=${Interface2.PrimaryPrivateIpAddress}
             n3=${Interface3.PrimaryPrivateIpAddress}
-            work=/var/lib/martlet-boot name=unknown
+            # By EC2's instance ID, so that a machine inherits no progress from its image.
+            work=/var/lib/martlet-boot/$(</var/lib/cloud/data/instance-id)
+            name=unknown
 
             fail() {
               echo "error: $1" >&2
@@ -207,7 +209,8 @@ Resources:
               local status=FAILURE
               if [[ -e $work/done ]]; then
                 status=SUCCESS
-                rm -rf $work/certs $work/release*
+                sync -f "$work"
+                rm -rf "$work/certs" "$work"/release*
               fi
               aws cloudformation signal-resource --stack-name ${AWS::StackName} --logical-resource-id Ready \
                 --unique-id $name --status $status || true
@@ -221,8 +224,15 @@ Resources:
             *) fail "this machine has none of the founders' addresses" ;;
             esac
             [[ ! -e $work/done ]] || exit 0
-            install -d -m 700 $work
-            cd $work
+            install -d -m 700 "$work"
+            cd "$work"
+            # The token is random, because an instance keeps its ID when its root volume is replaced.
+            if [[ ! -s token ]]; then
+              [[ ! -e /etc/martlet && ! -e /var/lib/martlet ]] ||
+                fail "the image already has /etc/martlet or /var/lib/martlet; use one without Martlet"
+              cat /proc/sys/kernel/random/uuid >token
+            fi
+            sync -f token
 
             zones=$(retry aws ec2 describe-subnets --subnet-ids ${Subnet1} ${Subnet2} ${Subnet3} \
               --query 'Subnets[].[SubnetId,AvailabilityZone]' --output text)
@@ -231,12 +241,12 @@ Resources:
 
             # Only the first machine with a name may found: empty replacements would form a second cluster.
             claim() {
-              aws s3api put-object --bucket ${Bucket} --key founders/$name --body /etc/machine-id \
+              aws s3api put-object --bucket ${Bucket} --key founders/$name --body token \
                 --if-none-match '*' >/dev/null || true
               aws s3 cp --only-show-errors s3://${Bucket}/founders/$name founder
             }
             retry claim
-            [[ $(<founder) == "$(</etc/machine-id)" ]] ||
+            [[ $(<founder) == "$(<token)" ]] ||
               fail "another machine has been $name; add this one as a new member: see docs/operations/node-lost.md"
 
             aws s3 cp --only-show-errors s3://${Tarball} release.tar.gz
@@ -248,10 +258,12 @@ Resources:
             systemd-sysusers martlet.conf
 
             retry test -b /dev/sdf
-            # blkid exits with 2 only if it finds nothing on the volume.
-            blkid --probe /dev/sdf >/dev/null || { (($? == 2)) && mkfs.ext4 -q /dev/sdf; }
-            uuid=$(blkid --probe --match-tag UUID --output value /dev/sdf)
-            grep -q ' /var/lib/martlet ' /etc/fstab || echo "UUID=$uuid /var/lib/martlet ext4 nofail 0 2" >>/etc/fstab
+            # blkid exits with 2 for an empty volume, but also for a damaged one, so a used one is never probed.
+            if ! grep -q ' /var/lib/martlet ' /etc/fstab; then
+              blkid --probe /dev/sdf >/dev/null || { (($? == 2)) && mkfs.ext4 -q /dev/sdf; }
+              uuid=$(blkid --probe --match-tag UUID --output value /dev/sdf)
+              echo "UUID=$uuid /var/lib/martlet ext4 nofail 0 2" >>/etc/fstab
+            fi
             mkdir -p /var/lib/martlet
             mountpoint -q /var/lib/martlet || mount /dev/sdf /var/lib/martlet
             chown -R martlet:martlet /var/lib/martlet
@@ -308,7 +320,7 @@ Resources:
             retry curl --fail --silent --max-time 5 --noproxy '*' http://$address:8080/readyz
             [[ $name != n1 ]] || retry martlet cluster secure --admin admin --yes --endpoints $n1:2379 \
               --cacert certs/client-ca.pem --cert certs/clients/admin.pem --key certs/clients/admin.key
-            touch $work/done
+            touch "$work/done"
 
 Outputs:
   Endpoints:

@@ -9,6 +9,7 @@ import json
 import re
 import shlex
 import shutil
+import uuid
 from pathlib import Path
 
 import pytest
@@ -98,6 +99,8 @@ class Stack:
     def launch(self, number):
         """A new machine with the address of that node. A loop device is its data volume."""
         files = {"etc/systemd/system/martlet.service.d/test.conf": f"[Service]\nEnvironment={VARIABLES}\n"}
+        files["etc/machine-id"] = "1" * 32 + "\n"  # As in a custom image.
+        files["var/lib/cloud/data/instance-id"] = f"i-{uuid.uuid4().hex[:17]}\n"
         host = self.lan.add(f"n{number}", self.addresses[number - 1], self.shared, files)
         (host.root / "local/bin/aws").symlink_to(self.cli)
         volume = Path(f"{host.root}.volume")
@@ -157,8 +160,18 @@ def test_the_boot_script_founds_one_secured_cluster(tmp_path):
 
         hosts[0].close()
         replacement = stack.launch(1)
-        with stack.boot(replacement) as boot:
-            assert boot.wait(300) != 0 and "another machine has been n1" in boot.log
+        # What the machine has in common with n1: the image, n1's progress, its instance ID, its settings.
+        for folder, error in (
+            ("var/empty", "another machine has been n1"),
+            ("var/lib/martlet-boot", "another machine has been n1"),
+            ("var/lib/cloud", "another machine has been n1"),
+            ("etc/martlet", "use one without Martlet"),
+        ):
+            replacement.shell("rm -rf /var/lib/martlet-boot")
+            shutil.copytree(hosts[0].root / folder, replacement.root / folder, dirs_exist_ok=True)
+            with stack.boot(replacement) as boot:
+                assert boot.wait(300) != 0 and error in boot.log
+        assert stack.aws(f"secretsmanager get-secret-value --secret-id {secret['ARN']}") == secret
         assert "blue" in admin("kv", "get", "color")
     for host in (*hosts, replacement):
         shutil.rmtree(host.root)
