@@ -171,7 +171,8 @@ def test_mistakes_before_the_first_run_change_nothing(operator):
     for place in ({"roles": [role], "vars": address}, {"roles": [role | address]}):
         play.write_text(json.dumps([{"hosts": "martlet", "gather_facts": False} | place]))
         operator.run("--check", play=play, fails="Move martlet_address")
-    assert operator.run("--check", **address) > 0
+    operator.run(**address, fails="no interface of this host has 10.0.0.11")
+    assert operator.run("--check") > 0
     assert not operator.certs.exists()
     assert not any((host.root / "opt/martlet/.releases").exists() for host in operator.hosts.values())
 

@@ -114,7 +114,8 @@ def _check_host(name: str, host: Record, address: str, certs: Path) -> None:
     if (live.get("name"), live.get("peer")) != (name, _at(address, 2380)):
         raise Refusal(
             f"The node on {name} is {live.get('name')} at {live.get('peer')}. "
-            "The role changes no name or address, so correct the inventory. "
+            "The role changes no name or address, so correct the inventory, or start over as in "
+            "docs/operations/ansible.md. "
             "To reuse the host of a removed node, empty its /etc/martlet and /var/lib/martlet."
         )
     # While a CA is rotated, one of the files has both the old and the new one.

@@ -24,6 +24,13 @@
     msg: "{{ martlet_survey.problem }}"
   when: martlet_survey.problem != ''
 
+# A node records its address before it listens, so a wrong one could not be corrected afterwards.
+- name: Check that a new host has its address
+  ansible.builtin.script: martlet-node check_address {{ martlet_address_of_host }}
+  when: not martlet_host.has_data
+  changed_when: false
+  check_mode: false
+
 - name: Check the tarball
   delegate_to: localhost
   become: false
