@@ -173,5 +173,7 @@ def test_only_new_stores_are_tested(hosts, tmp_path):
     new = decide(hosts, tmp_path, "n1", settings=settings)
     bucket = ["--object-store=s3://data", "--object-store-region=r"]
     assert new["stores"] == [["--object-store=/mnt/b"], bucket]
+    as_url = settings | {"backup-store": "file:///mnt/b", "object-store-endpoint": "https://s3.test"}
+    assert decide(hosts, tmp_path, "n1", settings=as_url)["stores"][0] == ["--object-store=file:///mnt/b"]
     hosts["n1"] = host(1, "a1", live=new["settings"], good=new["settings"])
     assert decide(hosts, tmp_path, "n1", "new", settings)["stores"] == []

@@ -217,7 +217,8 @@ def _stores(settings: str) -> list[list[str]]:
     values = {key: value for key, value in _parse(settings).items() if value not in ("", "null")}
     stores = []
     for store in sorted({values[key] for key in ("object-store", "backup-store") if key in values}):
-        keys = [key for key in values if key.startswith("object-store-") and "://" in store]
+        is_bucket = "://" in store and not store.lower().startswith("file:")
+        keys = [key for key in values if key.startswith("object-store-") and is_bucket]
         keys = [key for key in keys if key != "object-store-region" or store.startswith("s3://")]
         stores.append([f"--object-store={store}", *(f"--{key}={values[key]}" for key in keys)])
     return stores
