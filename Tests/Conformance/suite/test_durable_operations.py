@@ -193,6 +193,27 @@ def test_a_direct_write_never_makes_a_prefix_volatile(make_cluster):
     assert_filled(cache)
 
 
+def test_invalid_rules_are_restored_and_trashed_ones_guarded(make_cluster):
+    cluster = start_open(make_cluster(1, start=False))
+    api = api_of(cluster)
+    backed = {"mode": "write-through", "keyspace": "default"}
+    wait_until(lambda: api.status("PUT", "cache/prefix", backed, prefix="b:") == 200, "the prefix")
+    etcd = cluster.etcd(keyspace="__martlet_cache")
+    etcd.put(b"prefixes/b:", b"{")
+    etcd.put(b"prefixes/deleted:", b"{")
+    etcd.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"prefixes/deleted:"))
+    cluster.cli("backup", "create")
+    api.put("cache/prefix", backed, prefix="b:")
+    etcd.put(b"prefixes/later:", b"{")
+    cluster.cli("backup", "restore", "latest", "--keyspace", "__martlet_cache", "--replace", "--yes")
+    assert [(each.key, each.value) for each in etcd.prefix(b"prefixes/")] == [(b"prefixes/b:", b"{")]
+
+    cluster.cli("cluster", "config", "set", "trash.retention.ms=1d")
+    api.put("cache/prefix", {"mode": "durable", "partitions": 1}, prefix="orders:")
+    cluster.cli("keyspace", "drop", partitions(api)[0]["name"], "--yes", "--accept", "durable-data")
+    assert_rules_are_read_only(api, etcd)
+
+
 @long
 def test_not_even_an_admin_writes_durable_rules_directly(owner):
     make_durable(owner, partitions=1)

@@ -23,11 +23,14 @@ public struct CacheRule: Codable, Sendable, Equatable {
     /// The rule as the cache stores it.
     private let json: String
 
-    /// Nil if the entry is not a rule.
+    /// Nil if the cache ignores the entry; an invalid value is a rule too, which rejects the prefix's keys.
     public init?(_ entry: KeyValue) {
-        guard let stored = BackupJSON.decode(Stored.self, from: entry.value) else { return nil }
-        (prefix, id, count, json) = (stored.prefix, stored.id, stored.partitions, entry.value.text)
-        guard entry.key == put.key else { return nil }
+        guard Self.keys.contains(entry.key) else { return nil }
+        let name = entry.key[Self.keys.lowerBound.count..<entry.key.count]
+        let stored = BackupJSON.decode(Stored.self, from: entry.value)
+            .flatMap { ByteSlice($0.prefix) == name ? $0 : nil }
+        (prefix, id, count, json) = (name.text, stored?.id, stored?.partitions, entry.value.text)
+        guard entry.key == put.key, stored != nil || !name.isEmpty else { return nil }
     }
 
     /// Empty unless the prefix is durable.

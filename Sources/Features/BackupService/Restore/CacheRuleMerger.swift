@@ -70,9 +70,10 @@ struct CacheRuleMerger: Sendable {
         var (joiner, decoder) = (KeyspaceJoiner(keyspace), KeyspaceFileDecoder())
         var rules: [ByteSlice: CacheRule] = [:]
         try await restorer.reader.forEach(keyspace.chunks) { _, bytes in
-            // Versions come oldest first, and a tombstone has no value.
+            // Versions come oldest first.
             for case .version(let version) in try decoder.append(joiner.join(bytes)) {
-                rules[version.key] = CacheRule(KeyValue(key: version.key, value: version.value))
+                let entry = KeyValue(key: version.key, value: version.value)
+                rules[version.key] = version.isTombstone ? nil : CacheRule(entry)
             }
         }
         try decoder.finish()

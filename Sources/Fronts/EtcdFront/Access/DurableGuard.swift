@@ -14,7 +14,7 @@ struct DurableGuard {
     )
     private static let rulesAreReadOnly = GRPCStatus(
         .failedPrecondition,
-        "martlet: the keyspace defines a durable cache prefix: change it with 'martlet cache prefix set'"
+        "martlet: the keyspace defines a durable cache prefix, which may be in the trash: use 'martlet cache prefix set'"
     )
 
     let shard: Shard
@@ -38,7 +38,8 @@ struct DurableGuard {
             call.method.changesKeys, !call.request.identity.isJob, !call.request.identity.isService,
             shard.keyspace(call.group)?.keyspace.isMirror != true,
             let tenant = image.tenancy.owner(of: name),
-            image.keyspaces(of: tenant).contains(where: { $0.partition != nil })
+            image.keyspaces(of: tenant, includingDeleted: true)
+                .contains(where: { $0.partition != nil })
         else { return nil }
         return Self.rulesAreReadOnly
     }
