@@ -158,10 +158,7 @@ public struct BucketStore: ObjectStore {
                         token: token
                     )
                 }
-            if let last,
-                listing.objects.dropFirst().contains(where: { $0.key.utf8.elementsEqual(last.utf8) }
-                )
-            {
+            if let last, listing.restarts(before: last) {
                 throw ObjectStoreError(
                     .rejected,
                     "the listing of \(location) does not advance: the server ignores start-after"

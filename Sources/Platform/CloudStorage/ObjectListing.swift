@@ -9,6 +9,20 @@ struct ObjectListing {
     let objects: [ObjectInfo]
     let isTruncated: Bool
     let continuationToken: String?
+
+    /// Whether the server has ignored that the listing was to start after `key`.
+    func restarts(before key: String) -> Bool {
+        if objects.dropFirst().contains(where: { $0.key.utf8.elementsEqual(key.utf8) }) {
+            return true
+        }
+        guard isTruncated, let next = objects.last?.key else { return false }
+        // SeaweedFS orders keys as if the slash were the lowest byte.
+        func byFolder(_ key: String) -> [UInt8] {
+            key.utf8.map { $0 == UInt8(ascii: "/") ? 0 : $0 }
+        }
+        return next.utf8.lexicographicallyPrecedes(key.utf8)
+            && byFolder(next).lexicographicallyPrecedes(byFolder(key))
+    }
 }
 
 extension BucketClient {

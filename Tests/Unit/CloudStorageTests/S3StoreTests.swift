@@ -189,7 +189,7 @@ import Testing
     @Test(
         arguments: [
             ("3", "True", nil, "b"), ("3", "yes", nil, "b"), ("3", "False", nil, "end"),
-            ("3", "true", "b", "error"), ("-1", "false", nil, "error"),
+            ("3", "true", "b", "error"), ("3", "true", "c", "error"), ("-1", "false", nil, "error"),
             ("9223372036854775807", "false", nil, "error"),
         ] as [(String, String, String?, String)]
     )
