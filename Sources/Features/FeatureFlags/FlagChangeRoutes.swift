@@ -49,7 +49,7 @@ struct FlagChangeRoutes: Sendable {
             }
         }
         let query = ["if_version"] + Consent.parameters
-        table.add(.delete, "flag-sets/{name}", query: query) { request, caller in
+        table.add(.delete, "flag-sets/{name}", query: query, checksETags: true) { request, caller in
             let name = try caller.flagSet(request.path(), toBeUsedFor: .delete)
             let condition = try ChangeCondition(request)
             if try Consent(request).isDryRun {
@@ -77,7 +77,8 @@ struct FlagChangeRoutes: Sendable {
             @escaping @Sendable (String, FlagStore.Change, APIRequest, Caller) async throws ->
             FlagStore.Outcome
     ) {
-        table.add(method, "flag-sets/{name}" + path, query: Self.query) { request, caller in
+        let route = "flag-sets/{name}" + path
+        table.add(method, route, query: Self.query, checksETags: true) { request, caller in
             let name = try caller.flagSet(request.path(), toBeUsedFor: .write)
             let change = try Self.change(request)
             let outcome: FlagStore.Outcome

@@ -791,6 +791,7 @@ paths:
                 required: [revision, prefixes]
                 properties:
                   revision: {type: integer}
+                  keyspace_id: {type: string, description: Differs from that of an earlier keyspace of this name.}
                   items: {type: array, items: {$ref: "#/components/schemas/KeyValue"}}
                   prefixes: {type: array, items: {$ref: "#/components/schemas/Bytes"}}
         default: {$ref: "#/components/responses/Error"}
@@ -904,10 +905,11 @@ paths:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
       operationId: watchKeys
-      summary: Returns the changes after a revision, oldest first; status 410 means that it was compacted.
+      summary: Returns the changes after a revision, oldest first; status 410 means that it was compacted, or the keyspace replaced.
       tags: [keys]
       parameters:
         - {name: after, in: query, required: true, description: "The `revision` of the last response or of a key list.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
+        - {name: keyspace_id, in: query, description: "That of the key list, so that the revision is not taken for one of a later keyspace of this name.", schema: {type: string}}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/encoding"}
         - {$ref: "#/components/parameters/wait"}
@@ -1705,7 +1707,7 @@ paths:
   /backup-jobs:
     get:
       operationId: listBackupJobs
-      summary: Lists the running and recent jobs of all nodes, with empty lists. For cluster admins.
+      summary: Lists the running and recent jobs of all nodes, without their notes and resources. For cluster admins.
       tags: [backups]
       responses:
         "200":

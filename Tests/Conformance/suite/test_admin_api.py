@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -179,6 +180,17 @@ def test_every_route_needs_a_login_and_rights(tenants):
     assert allowed == {"GET cache": 200} | dict.fromkeys(absent, 409)
 
 
+def test_no_change_ignores_a_conditional_header(root):
+    changes = [each for each in operations() if each[0] in ("PUT", "PATCH", "DELETE")]
+    for method, pattern in changes:
+        if not pattern.startswith(("/session", "/flag-sets")):
+            for header in ("If-Match", "If-None-Match"):
+                status, _, body = root.send(
+                    method, "/api/v1" + re.sub(r"{\w+}", "1", pattern), None, {header: "*"}
+                )
+                assert status == 400 and b"If-Match" in body, (method, pattern)
+
+
 def test_logins(tenants, root):
     node, other = tenants.cluster.running
     tls = tenants.root.ssl_context()
@@ -331,6 +343,9 @@ def test_a_cursor_and_a_binary_header_name_keep_their_meaning(tenants, acme, nam
     acme.post(path, {"headers": [{"name": "", "name_bytes": binary}]})
     page = acme.get(path)
     assert binary.items() <= page["items"][0]["headers"][0]["name_bytes"].items()
+    cursor = acme.get(path, partition=0)["tail_cursor"]
+    assert acme.status("GET", path, order="oldest", partition=0, cursor=cursor) == 200
+    assert acme.status("GET", path, order="oldest", partition=1, cursor=cursor) == 409
     acme.delete(f"topics/{topic}")
     topic_with_two_leaders(tenants.acme, name)
     assert acme.status("GET", path, order="oldest", cursor=page["tail_cursor"]) == 409
@@ -480,8 +495,14 @@ def test_keys(tenants, root, acme):
     assert acme.status("GET", f"{path}/changes", after=1) == 410
     acme.put(f"{path}/key", {"value": {"data": "x" * 1_500_000}}, key="large")
     assert len(etcd.get(b"large")) == 1_500_000
+    listed = acme.get(f"{path}/keys", limit=1)
+    position = {"after": listed["revision"], "keyspace_id": listed["keyspace_id"], "wait_ms": 20}
+    assert acme.get(f"{path}/changes", **position)["items"] == []
     acme.delete(path)
     assert acme.status("GET", f"{path}/keys") == 404
+    acme.post("keyspaces", {"name": "config"})
+    assert acme.status("GET", f"{path}/changes", **position) == 410
+    acme.delete(path)
 
 
 def test_tenants_users_and_acls(tenants, root):

@@ -37,7 +37,8 @@ struct TopicBrowser {
     private let topic: MetadataResponse.Topic
     private let isBackward: Bool
 
-    private var topicTag: Int64 { Int64((topic.topicID.high ^ topic.topicID.low) & (.max >> 2)) }
+    /// A cursor's positions mean something only for this topic and this choice of partitions.
+    private let topicTag: Int64
 
     init(
         _ client: any KafkaCluster,
@@ -61,6 +62,8 @@ struct TopicBrowser {
         self.client = client
         self.topic = topic
         self.isBackward = isBackward
+        let choice = partition.map { UInt64($0) + 1 } ?? 0
+        topicTag = Int64((topic.topicID.high ^ topic.topicID.low ^ choice) & (.max >> 2))
     }
 
     /// `select` and `confirm` are those of `RecordScan`; `prepare` runs between them, after each fetch.
@@ -151,7 +154,7 @@ struct TopicBrowser {
             guard cursor.topicTag ?? topicTag == topicTag else {
                 throw APIError(
                     .conflict,
-                    "the cursor belongs to another topic, or to a deleted one of this name: start again without it"
+                    "the cursor belongs to another topic or partition, or to a deleted topic: start again without it"
                 )
             }
             // Partitions that were added since have only newer records.
@@ -175,7 +178,7 @@ struct OffsetCursor: Equatable {
 
     let positions: [Int64]
 
-    /// 62 bits of the topic's ID; nil in the cursors of released nodes.
+    /// 62 bits of the topic's ID and the chosen partition; nil in the cursors of released nodes.
     var topicTag: Int64?
 
     var text: String {

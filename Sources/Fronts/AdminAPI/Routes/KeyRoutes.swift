@@ -7,6 +7,7 @@ internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletNodeClient
 internal import MartletResources
 
@@ -59,7 +60,8 @@ enum KeyRoutes {
                 await keys.history(of: request.key, from: request.cursor, limit: request.limit)
             )
         }
-        add(&table, .get, "changes", ["after", "prefix", "encoding", "wait_ms"]) { request, keys in
+        let changes = ["after", "keyspace_id", "prefix", "encoding", "wait_ms"]
+        add(&table, .get, "changes", changes) { request, keys in
             guard let after = try request.integer("after", in: 0...APILimits.integerMax) else {
                 throw APIError(.invalidRequest, "the query parameter after is missing")
             }
@@ -89,8 +91,24 @@ enum KeyRoutes {
             guard KeyspaceName.isUsable(name) else {
                 throw APIError(.notFound, "your tenant has no keyspace '\(name)'")
             }
-            return try await respond(request, KeyBrowser(client: caller.client.keyspace(name)))
+            let keys = try await KeyBrowser(
+                client: caller.client.keyspace(name),
+                keyspaceID: id(of: name, for: caller)
+            )
+            let response = try await respond(request, keys)
+            // The call is authorized by now, and the name may have passed on just before it arrived.
+            if let expected = request["keyspace_id"],
+                id(of: name, for: try await caller.refreshed()) != expected
+            {
+                throw APIError(.compacted, "the keyspace has been replaced: list the keys again")
+            }
+            return response
         }
+    }
+
+    private static func id(of keyspace: String, for caller: Caller) -> String? {
+        let name = caller.metadata.tenancy[caller.identity.tenant]?.qualify(keyspace)
+        return name.flatMap(caller.metadata.keyspace(named:)).map { "\($0.group.number)" }
     }
 
     /// A plain put would detach the key from its lease, and so keep it from ever expiring.

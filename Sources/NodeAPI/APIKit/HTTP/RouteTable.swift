@@ -44,6 +44,10 @@ public struct RouteTable: Sendable {
 
     private static let prefix = "api/v1/"
     private static let ownErrors: ErrorFormat = { .error(APIError($0)) }
+    private static let unsupportedCondition = APIError(
+        .invalidRequest,
+        "the route does not support If-Match or If-None-Match; nothing was changed"
+    )
 
     /// Every path is registered for these methods, so that an unsupported one gets 405 instead of 404.
     private static let methods: [Method] =
@@ -71,14 +75,23 @@ public struct RouteTable: Sendable {
     }
 
     /// Adds a route under `/api/v1` for callers that have been admitted.
+    ///
+    /// A change with `If-Match` or `If-None-Match` is rejected, unless the route `checksETags` itself.
     public mutating func add(
         _ method: Method,
         _ path: String,
         query: [String] = [],
         for audience: Audience = .operators,
+        checksETags: Bool = false,
         _ respond: @escaping Handler
     ) {
-        let route = admitting(method, path, query: query, audience, respond)
+        let allowsConditions = checksETags || ![.put, .patch, .delete].contains(method)
+        let route = admitting(method, path, query: query, audience) { request, caller in
+            let headers = request.headers
+            guard allowsConditions || headers[.ifMatch] == nil && headers[.ifNoneMatch] == nil
+            else { throw Self.unsupportedCondition }
+            return try await respond(request, caller)
+        }
         routes[path, default: [:]][method] = route
     }
 

@@ -26,13 +26,17 @@ export function watchView({ keyspace, prefix, isExact, signal }) {
   const route = path`/keyspaces/${keyspace}`;
   const scope = { prefix: prefix.data, encoding: encodingOf(prefix) };
   const isWanted = ({ key }) => !isExact || toHex(toArray(key)) === toHex(toArray(prefix));
-  const currentRevision = async () =>
-    (await api.get(`${route}/keys`, { ...scope, limit: 1 }, signal)).revision;
+  let keyspaceID;
+  async function currentRevision() {
+    const list = await api.get(`${route}/keys`, { ...scope, limit: 1 }, signal);
+    keyspaceID = list.keyspace_id;
+    return list.revision;
+  }
 
   return boundary(new Resource({ signal, load: currentRevision }), (after) => {
     async function next() {
       try {
-        const query = { ...scope, after, wait_ms: LONG_POLL_MS };
+        const query = { ...scope, after, keyspace_id: keyspaceID, wait_ms: LONG_POLL_MS };
         const { revision, items } = await api.get(`${route}/changes`, query, signal);
         // After so many changes, reading on could fall behind the writers for good.
         const isBehind = items.length >= MAX_FEED_ROWS;
