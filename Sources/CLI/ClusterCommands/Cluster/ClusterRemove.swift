@@ -21,7 +21,7 @@ extension Cluster {
         @Argument(help: "The member's name, or its ID from 'cluster status'.")
         var member: String
 
-        @Flag(help: "Remove the member even if partitions without a live majority are lost.")
+        @Flag(help: "Accept the risks offline-partitions, damaged-replicas and unchecked.")
         var force = false
 
         @Flag(help: "Cancel a removal that is still moving replicas, and keep the member.")

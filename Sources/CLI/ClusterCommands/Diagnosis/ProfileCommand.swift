@@ -26,7 +26,7 @@ struct ProfileCommand: AsyncParsableCommand {
     var file: String?
 
     @Option(
-        help: "How long to sample, at most 60s; 0 shows only the memory.",
+        help: "How long to sample, at most 60s; 0 shows only the memory. (default: 10s)",
         transform: UnitArgument.seconds
     )
     var duration = 10

@@ -52,12 +52,14 @@ struct BrokerConfigs: RequestHandler {
         let throttles = shard.metadata?.throttles ?? []
         let own = throttles.contains { $0.node == node && node != NodeID(0) }
         let rate = shard.metadata?.throttle(of: node)
-        return ConfigEntry(
+        var entry = ConfigEntry(
             BrokerThrottle.leaders.rawValue,
             .long,
             "\(rate ?? UInt64(shard.copyBytesPerSecond))",
             rate == nil ? .byDefault : own ? .broker : .cluster
         )
+        entry.documentation = "The bytes per second at which a node sends copies of replicas."
+        return entry
     }
 
     /// The control record for an alteration of a broker resource, or nil if nothing is stored.
