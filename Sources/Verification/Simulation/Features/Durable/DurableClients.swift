@@ -313,7 +313,9 @@ final class DurableClients: SimulationComponent {
         on group: Int,
         as probe: CoverageProbe
     ) -> ([Reply]?) -> Void {
-        let number = groups[group].checker.begin(commands, at: now)
+        // The checker takes equal times as concurrent, but a call follows the reply that prompted it.
+        let start = now + 1
+        let number = groups[group].checker.begin(commands, at: start)
         return { [self, isFinal = isFinishing && probe == .durableSpanningRead] replies in
             var outcome = CacheUnitChecker.Outcome.unknown
             if let replies, replies.allSatisfy(\.isRejection) {
@@ -326,7 +328,7 @@ final class DurableClients: SimulationComponent {
             } else if replies != nil {
                 mark(.durableOutcomeUnknown)
             }
-            groups[group].checker.end(number, with: outcome, at: now)
+            groups[group].checker.end(number, with: outcome, at: max(now, start))
         }
     }
 }

@@ -288,6 +288,8 @@ extension SimulationOptions {
         // With so many syncs, this fault keeps a node down most of the time.
         if !seed.isMultiple(of: 4) { faults.removeAll { $0 == .powerLossBeforeSync } }
         if !seed.isMultiple(of: 5) { network = .calm }
+        // Other faults interrupt most of the staged races, so these runs have only the workload's own.
+        if seed % 4 == 2 { (faults, network) = ([], .calm) }
     }
 
     /// Keeps a partition's `m` rows in memory, as production does, and evicts the clients' values.
