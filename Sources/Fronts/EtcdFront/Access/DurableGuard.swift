@@ -14,7 +14,7 @@ struct DurableGuard {
     )
     private static let rulesAreReadOnly = GRPCStatus(
         .failedPrecondition,
-        "martlet: the keyspace defines a durable cache prefix, which may be in the trash: use 'martlet cache prefix set'"
+        "martlet: the keyspace defines a durable cache prefix, which may be in the trash: change it with 'martlet cache prefix set PREFIX --mode MODE'"
     )
 
     let shard: Shard
