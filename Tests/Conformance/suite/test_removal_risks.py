@@ -15,7 +15,7 @@ from harness.diagnosis import wait_for_check
 from harness.mistakes import OUTAGES, WRONG_SETTINGS, Mistakes, Operation, advice
 from harness.service_runbook import ServiceRunbook
 from harness.tiering import local_start
-from released import FIRST
+from released import FIRST, SECOND
 from test_damage import FLAGS, fill, marker, values
 from test_tiered_damage import FAST, tier
 
@@ -164,7 +164,8 @@ def test_an_older_node_needs_consent_only_for_a_store_in_use(make_cluster, tmp_p
         node.binary = os.environ["RELEASED_MARTLET"]
     cluster.start().wait_for_brokers()
     if has_tiered:
-        cluster.cli(*FAST)
+        if os.environ.get("RELEASED_COMMIT") != SECOND:  # It lacks this setting.
+            cluster.cli(*FAST)
         tier(cluster, "events", [b"first"])
     assert risks(cluster, "n3") == ({"unchecked": "unknown"} if has_tiered else {})
     new = cluster.nodes[0]
