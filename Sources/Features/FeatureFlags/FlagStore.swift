@@ -174,9 +174,8 @@ struct FlagStore: Sendable {
 
     private func viewToChange(for caller: Caller) async throws -> (FlagView, Lineage?) {
         let snapshot = try await views.current(for: caller)
-        return (
-            snapshot.view, await views.keyspace.lineage(of: snapshot, in: caller.identity.tenant)
-        )
+        let lineage = await views.keyspace.lineage(of: snapshot, in: caller.identity.tenant)
+        return (snapshot.view, lineage)
     }
 
     private func commit(

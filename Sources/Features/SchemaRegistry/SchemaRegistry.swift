@@ -112,7 +112,8 @@ public final class SchemaRegistry: APIRoutes {
             lineage: lineage,
             deadline: .now + RegistryLimits.requestDuration
         )
-        return (try await caller.compute { try await plan(snapshot) }, lineage)
+        let planned = try await caller.compute { try await plan(snapshot) }
+        return (planned, lineage)
     }
 
     /// Returns false, and writes nothing, if the registry has changed since the plan was made.

@@ -13,7 +13,10 @@ extension Collection where Element: Sendable {
                     results[done] = value
                 }
                 try Task.checkCancellation()
-                group.addTask { (index, try await transform(element)) }
+                group.addTask {
+                    let value = try await transform(element)
+                    return (index, value)
+                }
             }
             while let (done, value) = try await group.next() { results[done] = value }
             return results.compactMap(\.self)

@@ -66,7 +66,10 @@ struct PortFinder: Sendable {
         await withTaskGroup(of: (Int, PortSearch)?.self) { group in
             defer { group.cancelAll() }
             for (index, endpoint) in given.enumerated() {
-                group.addTask { (index, await search(from: endpoint)) }
+                group.addTask {
+                    let found = await search(from: endpoint)
+                    return (index, found)
+                }
             }
             var results = [PortSearch?](repeating: nil, count: given.count)
             while results.contains(where: { $0 == nil }),

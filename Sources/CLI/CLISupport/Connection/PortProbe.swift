@@ -74,7 +74,10 @@ struct PortProbe: Sendable {
             repeat {
                 if !Task.isCancelled, let attempt = waiting.popFirst() {
                     running += 1
-                    group.addTask { (await attempt(), false) }
+                    group.addTask {
+                        let value = await attempt()
+                        return (value, false)
+                    }
                     group.addTask {
                         try? await Task.sleep(for: patience)
                         return (nil, true)

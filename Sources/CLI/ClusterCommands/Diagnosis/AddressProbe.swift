@@ -17,7 +17,8 @@ enum AddressProbe {
                 let urls = facts.members.first { $0.id == member.id }?.clientURLs ?? []
                 for service in ["etcd", "kafka"] {
                     probes.addTask {
-                        (member.name + service, await failure(of: member, service, etcdURLs: urls))
+                        let verdict = await failure(of: member, service, etcdURLs: urls)
+                        return (member.name + service, verdict)
                     }
                 }
             }

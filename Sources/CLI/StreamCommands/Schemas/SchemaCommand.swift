@@ -129,10 +129,10 @@ struct SchemaCommand: AsyncParsableCommand {
 
         func run() async throws {
             let (history, level, mode) = try await http.withServices { client in
-                try await (
-                    client.schemas.history(of: subject), client.schemas.compatibility(of: subject),
-                    client.schemas.mode(of: subject, inherited: true)
-                )
+                let history = try await client.schemas.history(of: subject)
+                let level = try await client.schemas.compatibility(of: subject)
+                let mode = try await client.schemas.mode(of: subject, inherited: true)
+                return (history, level, mode)
             }
             let versions = history.map {
                 $0.version.summary.appending([.init(name: "deleted", value: .flag($0.isDeleted))])

@@ -88,12 +88,11 @@ public struct BackupReader: Sendable {
             let depth = isStoreSlower || !sharesCluster() ? BackupLimits.readAhead : 1
             while downloads.count < depth, let chunk = upcoming.next() {
                 let began = Runtime.now
-                downloads.append(
-                    (
-                        chunk,
-                        Runtime.task { (try await read(chunk.object), began.duration(to: .now)) }
-                    )
-                )
+                let download = Runtime.task {
+                    let bytes = try await read(chunk.object)
+                    return (bytes, began.duration(to: .now))
+                }
+                downloads.append((chunk, download))
             }
             guard !downloads.isEmpty else { return }
             let (chunk, task) = downloads.removeFirst()

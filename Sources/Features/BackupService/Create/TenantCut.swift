@@ -78,7 +78,8 @@ struct TenantCut: Sendable {
             let found = try await brokers.concurrentMap(limit: Self.parallelGroups) {
                 (broker) -> Groups in
                 async let shared = try? shareGroups(at: broker, in: image)
-                return (await (try? groups(at: broker)) ?? [], await shared ?? [])
+                let (consumers, shares) = await (try? groups(at: broker), shared)
+                return (consumers ?? [], shares ?? [])
             }
             return try await readEnds(in: image, after: found)
         }
@@ -121,7 +122,8 @@ struct TenantCut: Sendable {
             let brokers: [Int32] = leaders.sorted().map { image.node($0)?.broker.number ?? -1 }
             let found = try await brokers.concurrentMap(limit: Self.parallelGroups) { broker in
                 async let shared = shareGroups(at: broker, in: image)
-                return (try await self.groups(at: broker), try await shared)
+                let (consumers, shares) = try await (self.groups(at: broker), shared)
+                return (consumers, shares)
             }
             return try await readEnds(in: image, after: found)
         }

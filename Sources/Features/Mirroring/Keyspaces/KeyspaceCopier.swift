@@ -200,7 +200,8 @@ struct KeyspaceCopier: Sendable {
                 throw MirrorError.keyspaceMissing
             }
             guard found.summary != nil else { return (found, Residency()) }
-            return (found, found.residency.intersection(try await Residency.ofTenant(client)))
+            let ofTenant = try await Residency.ofTenant(client)
+            return (found, found.residency.intersection(ofTenant))
         }
         try await ports.target.withEtcd { try await place(on: $0, within: residency) }
         return described
@@ -300,13 +301,18 @@ struct KeyspaceCopier: Sendable {
         monitor.observe(copied: initial.checkpoint.revision, of: subject)
         let tasks = await withTaskGroup(of: (error: (any Error)?, writer: KeyspaceWriter?).self) {
             group in
-            group.addTask { (await failure { try await feed.watch(source) }, nil) }
             group.addTask {
-                (await failure { try await supervise(source, described, feed, initial) }, nil)
+                let error = await failure { try await feed.watch(source) }
+                return (error, nil)
+            }
+            group.addTask {
+                let error = await failure { try await supervise(source, described, feed, initial) }
+                return (error, nil)
             }
             group.addTask {
                 var writer = start
-                return (await failure { try await Self.drain(feed, into: &writer) }, writer)
+                let error = await failure { try await Self.drain(feed, into: &writer) }
+                return (error, writer)
             }
             var results: [(error: (any Error)?, writer: KeyspaceWriter?)] = []
             for await result in group {

@@ -27,7 +27,8 @@ struct KeyspaceInspector {
                 return try await target.withEtcd(keyspace: name) { client -> Found in
                     let content = try await KeyspaceTarget.inspect(client)
                     guard case .copy = content else { return (content, false) }
-                    return (content, try await !client.raisedAlarms().isEmpty)
+                    let alarms = try await client.raisedAlarms()
+                    return (content, !alarms.isEmpty)
                 }
             } catch {
                 // Among all keyspaces, one that the user may not read is not this mirror's.

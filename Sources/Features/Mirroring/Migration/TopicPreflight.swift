@@ -18,10 +18,9 @@ struct TopicPreflight {
         _ report: inout Preflight
     ) async throws {
         let (topics, listed) = try await source.withKafka {
-            (
-                try await TopicDescription.all(matching: filter, on: $0),
-                try await $0.metadata(of: nil)
-            )
+            let topics = try await TopicDescription.all(matching: filter, on: $0)
+            let listed = try await $0.metadata(of: nil)
+            return (topics, listed)
         }
         let selected = listed.topics.filter { !$0.isInternal }.compactMap { $0.name?.text }
         for name in selected where name.hasPrefix("__") && filter.matches(name) {

@@ -141,9 +141,8 @@ enum GroupRoutes {
         _ client: any KafkaCluster
     ) async throws -> Details? {
         guard let group = try await client.groups.describe(name) else { return nil }
-        return (
-            group, GroupProgress.rows(of: group, try await client.groups.committedOffsets(of: name))
-        )
+        let offsets = try await client.groups.committedOffsets(of: name)
+        return (group, GroupProgress.rows(of: group, offsets))
     }
 
     /// Describes groups concurrently; `unknown` has those whose coordinator does not answer.
@@ -158,7 +157,8 @@ enum GroupRoutes {
                 for name in names[first...].prefix(APILimits.pageSizeMax) {
                     tasks.addTask {
                         do {
-                            return (name, try await describe(name, client), true)
+                            let details = try await describe(name, client)
+                            return (name, details, true)
                         } catch {
                             return (name, nil, APIError(error).code == .forbidden)
                         }

@@ -96,7 +96,10 @@ enum QueueRoutes {
         var rows = groups.map { QueueRow(name: $0.name, state: $0.state) }
         await withTaskGroup(of: (Int, DescribedShareGroup?).self) { tasks in
             for (index, group) in groups.enumerated() {
-                tasks.addTask { (index, try? await admin.describe(group.name)) }
+                tasks.addTask {
+                    let described = try? await admin.describe(group.name)
+                    return (index, described)
+                }
             }
             for await (index, group) in tasks {
                 rows[index].members = group?.members.count

@@ -128,7 +128,8 @@ final class ServiceConnectionPool: Sendable {
             try Task.checkCancellation()
             let token = try await provider.bearerToken()
             if let link = try takeIdle() { return (link, token) }
-            return (try await connect(), token)
+            let link = try await connect()
+            return (link, token)
         } catch {
             guard error is CancellationError else { throw error }
             throw Self.notSent("the request was still waiting for a connection")

@@ -84,7 +84,10 @@ extension KafkaCluster {
     ) async -> [Int32: Response] {
         await withTaskGroup(of: (Int32, Response?).self) { group in
             for (broker, request) in requests.sorted(by: { $0.key < $1.key }) where broker >= 0 {
-                group.addTask { (broker, try? await self.call(request, at: broker)) }
+                group.addTask {
+                    let response: Response? = try? await self.call(request, at: broker)
+                    return (broker, response)
+                }
             }
             var responses: [Int32: Response] = [:]
             for await (broker, response) in group { responses[broker] = response }

@@ -98,7 +98,10 @@ struct ClusterJoin {
     private func ask(_ peers: [Address]) async -> [Reply] {
         let replies = await withTaskGroup(of: Reply.self, returning: [Reply].self) { group in
             for peer in peers {
-                group.addTask { (peer, await machine.ask(peer, tls: tls)) }
+                group.addTask {
+                    let answer = await machine.ask(peer, tls: tls)
+                    return (peer, answer)
+                }
             }
             var replies: [Reply] = []
             for await reply in group { replies.append(reply) }

@@ -60,7 +60,8 @@ public struct IdempotentProducer: Sendable {
             timestamp: record.timestamp,
             headers: record.headers
         )
-        return (index, try await append(builder.batch, to: TopicPartition(topic, index)))
+        let appended = try await append(builder.batch, to: TopicPartition(topic, index))
+        return (index, appended)
     }
 
     private func append(
