@@ -43,7 +43,9 @@ struct KeyBrowser: Sendable {
         var prefixes: [BytesField] = []
         let total: Int64
         let revision: Int64
-        let keyspaceId: String?
+
+        /// Differs from that of an earlier keyspace of this name; nil if the node has only just heard of it.
+        var keyspaceId: String?
         var nextCursor: String?
     }
 
@@ -65,9 +67,6 @@ struct KeyBrowser: Sendable {
 
     let client: any KeyspaceAPI
 
-    /// Differs from that of an earlier keyspace of this name; nil if the node has only just heard of it.
-    let keyspaceID: String?
-
     /// Revision 0 is the current one.
     func read(_ key: ByteSlice, at revision: Int64) async throws(ClientError) -> KeyValue? {
         try await client.call(RangeRequest(key: key, revision: revision)).kvs.first
@@ -88,11 +87,7 @@ struct KeyBrowser: Sendable {
             keysOnly: true
         )
         var found = try await client.call(request)
-        var list = List(
-            total: found.count,
-            revision: found.header?.revision ?? 0,
-            keyspaceId: keyspaceID
-        )
+        var list = List(total: found.count, revision: found.header?.revision ?? 0)
         request.revision = list.revision
         // The keys of one run are adjacent, so one range reads their values and no others.
         var runs: [[ByteSlice]] = [[]]

@@ -145,32 +145,22 @@ enum GroupRoutes {
         return (group, GroupProgress.rows(of: group, offsets))
     }
 
-    /// Describes groups concurrently; `unknown` has those whose coordinator does not answer.
-    private static func describe(
-        _ names: [String],
+    /// The groups that read the topic, and those that may, because their coordinator does not answer.
+    private static func readers(
+        of topic: String,
+        among groups: [ListGroupsResponse.Group],
         _ client: any KafkaCluster
-    ) async -> (found: [ByteSlice: Details], unknown: Set<ByteSlice>) {
-        var found: [ByteSlice: Details] = [:]
-        var unknown: Set<ByteSlice> = []
-        for first in stride(from: 0, to: names.count, by: APILimits.pageSizeMax) {
-            await withTaskGroup(of: (String, Details?, isKnown: Bool).self) { tasks in
-                for name in names[first...].prefix(APILimits.pageSizeMax) {
-                    tasks.addTask {
-                        do {
-                            let details = try await describe(name, client)
-                            return (name, details, true)
-                        } catch {
-                            return (name, nil, APIError(error).code == .forbidden)
-                        }
-                    }
-                }
-                for await (name, group, isKnown) in tasks {
-                    found[ByteSlice(name)] = group
-                    if !isKnown { unknown.insert(ByteSlice(name)) }
-                }
+    ) async throws -> [ListGroupsResponse.Group] {
+        let readers = try await groups.concurrentMap(limit: APILimits.pageSizeMax) {
+            group -> ListGroupsResponse.Group? in
+            do {
+                let details = try await describe(group.groupID.text, client)
+                return details?.1.contains { $0.topic == topic } == true ? group : nil
+            } catch {
+                return APIError(error).code == .forbidden ? nil : group
             }
         }
-        return (found, unknown)
+        return readers.compactMap(\.self)
     }
 
     private static func list(
@@ -179,26 +169,20 @@ enum GroupRoutes {
         _ client: any KafkaCluster
     ) async throws -> Page<GroupRow> {
         var all = try await client.groups.list()
-        if let topic {
-            let (described, unknown) = await describe(all.map(\.groupID.text), client)
-            // A group that cannot be described may read the topic.
-            all = all.filter {
-                unknown.contains($0.groupID)
-                    || described[$0.groupID]?.1.contains { $0.topic == topic } == true
-            }
-        }
+        if let topic { all = try await readers(of: topic, among: all, client) }
         let (groups, page) = paging.select(all) { $0.groupID.text }
-        let described = await describe(groups.map(\.groupID.text), client).found
-        let progress = try await client.groups.addEnds(
-            to: groups.map { described[$0.groupID]?.1 ?? [] }
-        )
-        let rows = zip(groups, progress).map { group, progress in
+        let described = try await groups.concurrentMap(limit: APILimits.pageSizeMax) {
+            try? await describe($0.groupID.text, client)
+        }
+        let progress = try await client.groups.addEnds(to: described.map { $0?.1 ?? [] })
+        let rows = groups.indices.map { index in
+            let (group, progress) = (groups[index], progress[index])
             var row = GroupRow(
                 name: group.groupID.text,
                 state: group.groupState,
                 protocol: group.groupType
             )
-            guard let members = described[group.groupID]?.0.members else { return row }
+            guard let members = described[index]?.0.members else { return row }
             let committed = progress.filter { $0.committed != nil }
             let lags = committed.compactMap(\.lag)
             row.members = members.count

@@ -17,17 +17,9 @@ enum KeyRoutes {
 
     static func add(to table: inout RouteTable) {
         let key = ["key", "encoding"]
-        add(&table, .get, "keys", ["prefix", "delimiter", "encoding", "limit", "cursor"]) {
-            request,
-            keys in
-            try .json(
-                await keys.list(
-                    prefix: request.bytes("prefix"),
-                    delimiter: TextSearch(request["delimiter"] ?? "", ignoresCase: false),
-                    from: request.cursor,
-                    limit: request.limit
-                )
-            )
+        let listing = ["prefix", "delimiter", "encoding", "limit", "cursor"]
+        table.add(.get, "keyspaces/{name}/keys", query: listing) { request, caller in
+            try .json(await list(request, caller))
         }
         add(&table, .get, "key", key + ["revision"]) { request, keys in
             let revision = try request.integer("revision", in: 1...APILimits.integerMax) ?? 0
@@ -60,18 +52,9 @@ enum KeyRoutes {
                 await keys.history(of: request.key, from: request.cursor, limit: request.limit)
             )
         }
-        let changes = ["after", "keyspace_id", "prefix", "encoding", "wait_ms"]
-        add(&table, .get, "changes", changes) { request, keys in
-            guard let after = try request.integer("after", in: 0...APILimits.integerMax) else {
-                throw APIError(.invalidRequest, "the query parameter after is missing")
-            }
-            return try .json(
-                await keys.changes(
-                    after: after,
-                    prefix: request.bytes("prefix"),
-                    wait: request.wait
-                )
-            )
+        let feed = ["after", "keyspace_id", "prefix", "encoding", "wait_ms"]
+        table.add(.get, "keyspaces/{name}/changes", query: feed) { request, caller in
+            try .json(await changes(request, caller))
         }
     }
 
@@ -86,24 +69,54 @@ enum KeyRoutes {
         _ respond: @escaping @Sendable (APIRequest, KeyBrowser) async throws -> Response
     ) {
         table.add(method, "keyspaces/{name}/" + path, query: query) { request, caller in
-            let name = try request.path()
-            // The name goes into a header, and another tenant's keys are never readable.
-            guard KeyspaceName.isUsable(name) else {
-                throw APIError(.notFound, "your tenant has no keyspace '\(name)'")
-            }
-            let keys = try await KeyBrowser(
-                client: caller.client.keyspace(name),
-                keyspaceID: id(of: name, for: caller)
-            )
-            let response = try await respond(request, keys)
-            // The call is authorized by now, and the name may have passed on just before it arrived.
-            if let expected = request["keyspace_id"],
-                id(of: name, for: try await caller.refreshed()) != expected
-            {
-                throw APIError(.compacted, "the keyspace has been replaced: list the keys again")
-            }
-            return response
+            try await respond(request, browser(request, caller))
         }
+    }
+
+    private static func browser(_ request: APIRequest, _ caller: Caller) async throws -> KeyBrowser
+    {
+        let name = try request.path()
+        // The name goes into a header, and another tenant's keys are never readable.
+        guard KeyspaceName.isUsable(name) else {
+            throw APIError(.notFound, "your tenant has no keyspace '\(name)'")
+        }
+        return try await KeyBrowser(client: caller.client.keyspace(name))
+    }
+
+    private static func list(
+        _ request: APIRequest,
+        _ caller: Caller
+    ) async throws -> KeyBrowser.List {
+        var list = try await browser(request, caller).list(
+            prefix: request.bytes("prefix"),
+            delimiter: TextSearch(request["delimiter"] ?? "", ignoresCase: false),
+            from: request.cursor,
+            limit: request.limit
+        )
+        list.keyspaceId = id(of: try request.path(), for: caller)
+        return list
+    }
+
+    private static func changes(
+        _ request: APIRequest,
+        _ caller: Caller
+    ) async throws -> KeyBrowser.Changes {
+        let keys = try await browser(request, caller)
+        guard let after = try request.integer("after", in: 0...APILimits.integerMax) else {
+            throw APIError(.invalidRequest, "the query parameter after is missing")
+        }
+        let changes = try await keys.changes(
+            after: after,
+            prefix: request.bytes("prefix"),
+            wait: request.wait
+        )
+        // The call is authorized by now, and the name may have passed on just before it arrived.
+        if let expected = request["keyspace_id"],
+            id(of: try request.path(), for: try await caller.refreshed()) != expected
+        {
+            throw APIError(.compacted, "the keyspace has been replaced: list the keys again")
+        }
+        return changes
     }
 
     private static func id(of keyspace: String, for caller: Caller) -> String? {

@@ -93,19 +93,13 @@ enum QueueRoutes {
         _ admin: ShareGroupAdmin
     ) async throws -> Page<QueueRow> {
         let (groups, page) = paging.select(try await admin.list()) { $0.name }
-        var rows = groups.map { QueueRow(name: $0.name, state: $0.state) }
-        await withTaskGroup(of: (Int, DescribedShareGroup?).self) { tasks in
-            for (index, group) in groups.enumerated() {
-                tasks.addTask {
-                    let described = try? await admin.describe(group.name)
-                    return (index, described)
-                }
-            }
-            for await (index, group) in tasks {
-                rows[index].members = group?.members.count
-                rows[index].topics = group?.topics
-                rows[index].lag = group?.lag
-            }
+        let rows = try await groups.concurrentMap(limit: APILimits.pageSizeMax) { group in
+            var row = QueueRow(name: group.name, state: group.state)
+            guard let described = try? await admin.describe(group.name) else { return row }
+            row.members = described.members.count
+            row.topics = described.topics
+            row.lag = described.lag
+            return row
         }
         return page.with(rows)
     }
