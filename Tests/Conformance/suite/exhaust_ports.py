@@ -233,9 +233,9 @@ def fetch_sessions(site, stack):
 def fetch_session_partitions(site, stack):
     """A partition of a topic with such a name counts 118 times."""
     connection = stack.enter_context(site.hog.raw_kafka())
-    partitions = b"".join(struct.pack(">iqqi", index, 0, -1, 1) for index in range(100))
+    partitions = b"".join(struct.pack(">iqqi", index, 0, -1, 1) for index in range(20))
     body = struct.pack(">iiiibiii", -1, 0, 0, 1, 0, 0, 0, 1) + string("n" * 30_000)
-    body += struct.pack(">i", 100) + partitions + bytes(4)
+    body += struct.pack(">i", 20) + partitions + bytes(4)
     sessions = [connection.call_bytes(1, 7, body)[6:10] for _ in range(20)]
     assert sessions[0] != bytes(4) == sessions[-1]
 

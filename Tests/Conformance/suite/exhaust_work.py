@@ -203,8 +203,8 @@ def schema_checks(site, stack):
     api.post("topics", {"name": "t", "settings": VALIDATED | {"compression.type": "uncompressed"}})
     wait_for_leaders(AdminClient(site.hog.kafka_config()), "t")
     large = [produce_frame("t", struct.pack(">bi", 0, 9 + n) + bytes(900_000), -1, GZIP) for n in range(60)]
-    # A partition's lookups run one at a time, so these keep the large batches waiting.
-    small = [produce_frame("t", struct.pack(">bi", 0, 100 + n), -1) for n in range(200)]
+    # A partition's lookups run one at a time, and a few of these fill one, so the large batches wait.
+    small = [produce_frame("t", [struct.pack(">bi", 0, 100 + n) for n in range(1_000)], -1)] * 64
     connections = [stack.enter_context(site.hog.raw_kafka()) for _ in range(18)]
     codes, backlog = set(), 1
 

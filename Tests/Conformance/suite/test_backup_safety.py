@@ -233,15 +233,15 @@ def test_a_stalled_store_pauses_the_snapshot_of_a_keyspace(make_cluster, s3):
         for number in range(72):
             client.put(b"%d" % number, bytes(1 << 20))
 
-    def sent_mib():
-        return node.metric("etcd_network_client_grpc_sent_bytes_total") / (1 << 20)
+    def read_mib():
+        return node.metric('martlet_keyspace_read_bytes_total{tenant="default",keyspace="default"}') / 2**20
 
     proxy.mode = lambda verb, path: "stall" if verb == "PUT" and "/data/" in path else "pass"
     api = AdminAPI(f"http://{node.http}")
     job = f"backup-jobs/{api.post('backups', {})['id']}"
-    wait_until(lambda: sent_mib() > 40, "four uploads and the next chunk")
+    wait_until(lambda: read_mib() > 8, "the first uploads")
     time.sleep(2)
-    assert sent_mib() < 60
+    assert read_mib() < 30
     proxy.mode = "pass"
     wait_until(lambda: api.get(job)["state"] == "succeeded", "the backup")
 

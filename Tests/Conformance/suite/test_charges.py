@@ -28,6 +28,9 @@ CACHE_SEED = [
     ("SADD", "s", "a", VALUE),
     ("ZADD", "z", 0, VALUE),
     ("RPUSH", "q", VALUE),
+    # Loading a backed value takes memory, but is no write.
+    ("GET", "k"),
+    ("GET", "l"),
 ]
 STRING_SAMPLE = [
     "GETEX | k EX 600",

@@ -5,6 +5,7 @@ import os
 import shutil
 import socket
 import sys
+import time
 from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
@@ -174,6 +175,8 @@ def test_a_vault_token_that_expires(make_cluster, tmp_path):
             token.write_text(vault.cli("token", "create", "-field=token", *flags).stdout)
 
         issue("-explicit-max-ttl=1h")
+        # Vault counts whole seconds, so it does not cap a renewal in the token's first second.
+        time.sleep(1)
         settings = {"address": vault.address, "key": "transit/k", "ca-file": vault.ca, "token-file": token}
         cluster = make_cluster(1, flags=[f"--encryption-vault-{k}={v}" for k, v in settings.items()])
         assert "periodic orphan token" in expect(cluster, "key-service", "warning", "will expire")["fix"]

@@ -39,7 +39,7 @@ def test_a_dead_node_is_reported_and_avoided(make_cluster):
     assert sorted(node.id for node in admin.describe_cluster().result(60).nodes) == live
     status = cluster.cli("cluster", "status", check=False)
     (row,) = (line.split() for line in status.stdout.splitlines() if line.startswith(brokers[dead].name))
-    assert (status.returncode, row[-6:]) == (2, ["down", "0/20", "-", "-", "-", "voter"])
+    assert (status.returncode, row[-7:]) == (2, ["down", "0/20", "-", "-", "-", "voter", "-"])
 
     create_topic(cluster, "new", 6, 1)
     assert {broker for partition in describe(cluster, "new") for broker in partition["replicas"]} == set(live)

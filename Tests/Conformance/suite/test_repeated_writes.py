@@ -10,6 +10,7 @@ import json
 import os
 import re
 import struct
+import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -297,9 +298,17 @@ def test_a_flood_waits_while_snapshots_fail(make_cluster):
     cluster.start()
     create_topic(cluster, "t", PARTITIONS)
     usage, codes = Usage(node), Counter()
+
+    def is_idle():
+        faults.trace("EIO")
+        time.sleep(2)
+        return faults.calls == 0
+
     with cluster.raw_kafka() as connection:
         for letter in "abcdefghijklmnop":
             assert settled(lambda *_, name=letter: commit_offset(connection, name, 0), connection, 0) == 0
+        # A fault in a snapshot that is already being published would stop the node.
+        wait_until(is_idle, "the first snapshots")
         faults.fail_at_random(seed=1, rate=1, faults=["EIO"])
         frames = [commit(letter, "m" * 2_000) for letter in "abcdefghijklmnop"]
         for _ in range(12):

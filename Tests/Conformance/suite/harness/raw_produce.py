@@ -12,8 +12,10 @@ PRODUCE, VERSION = 0, 7
 
 
 def produce_frame(topic, value, acks, codec=0):
+    """`value` may be a list, for a batch of several records."""
     builder = MemoryRecordsBuilder(magic=2, compression_type=codec, batch_size=1 << 20)
-    builder.append(int(time.time() * 1000), None, value)
+    for each in value if isinstance(value, list) else [value]:
+        builder.append(int(time.time() * 1000), None, each)
     builder.close()
     batch = bytes(builder.buffer())
     frame = struct.pack(">hhih", PRODUCE, VERSION, 0, -1)
