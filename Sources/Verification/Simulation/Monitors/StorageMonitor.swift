@@ -70,7 +70,9 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
             else { throw Violation(.scrubbing, "\(host) reports \(step) \(records)") }
         }
         for case .valueRepair(let group, let values, .lost) in effects.events
-        where !host.node.mayStop && host.shard.members(group)?.voters.count ?? 0 > 2 {
+        where !host.node.mayStop && host.shard.members(group)?.voters.count ?? 0 > 2
+            && !hasPeerInValueOutage(host)
+        {
             throw Violation(.valueDurability, "\(host) gives up \(values) of group \(group)")
         }
         for case .corruptionFound(let error) in effects.events where !host.node.mayStop {
@@ -87,6 +89,16 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
                 continue
             }
             throw Violation(.scrubbing, "\(host) finds corruption on a good disk: \(error)")
+        }
+    }
+
+    /// Whether a peer failed all reads during a search that ends now, which takes up to four elections.
+    ///
+    /// No copy may then be readable. `ValueFileCheck` still requires all of them at the end.
+    private func hasPeerInValueOutage(_ host: ShardHost) -> Bool {
+        host.nodeHost.cluster.nodes.contains { peer in
+            guard peer !== host.node, let end = peer.valueOutageEnd else { return false }
+            return now < end + 4 * options.electionTime
         }
     }
 }
