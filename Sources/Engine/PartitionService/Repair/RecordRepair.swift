@@ -329,7 +329,8 @@ extension RecordRepair {
         }
     }
 
-    /// Turns "absent" into "unknown" where this replica may yet get the records from its own disk.
+    /// Turns "absent" into "unknown" where this replica may yet get the records from its own disk, or
+    /// has deleted them, as the asking one will when it has caught up.
     private func checking(
         _ answer: CopyAnswer,
         to offsets: Range<Offset>,
@@ -340,12 +341,11 @@ extension RecordRepair {
             !replica.raft.isDamaged || replica.isArriving
         else { return .unknown }
         let partition = machine.partition
+        guard offsets.lowerBound >= partition.localStartOffset else { return .unknown }
         guard offsets.lowerBound < partition.highWatermark else {
             return replica.raft.appliedIndex < replica.raft.lastIndex ? .unknown : answer
         }
-        if offsets.lowerBound >= partition.localStartOffset,
-            let segment = machine.segments.segment(holding: offsets.lowerBound)
-        {
+        if let segment = machine.segments.segment(holding: offsets.lowerBound) {
             suspect(segment, of: group)
         }
         // Memory may have the rest of the range.
