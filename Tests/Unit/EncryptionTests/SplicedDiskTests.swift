@@ -6,6 +6,7 @@ import MartletModel
 import MartletSegments
 import Testing
 
+@testable import MartletGroups
 @testable import MartletSimulation
 
 /// Segments that refer to a journal, against arrays; odd seeds are encrypted.
@@ -101,6 +102,28 @@ import Testing
         try story.releaseAll()
         try story.rig.raw.rename("elsewhere", to: story.path(1, "refs"))
         #expect(try story.wrongSegments() == [])
+    }
+
+    @Test(arguments: [false, true], [["refs"], ["refs", "log"]])
+    func lostReferencesProtectNothingOnceTheirSegmentIsGone(isDropped: Bool, lost: [String]) throws
+    {
+        let story = try SplicedStory(seed: 0, filled: true)
+        var expected = ExpectedReferences()
+        expected.incomplete = [story.path(1, "refs")]
+        for suffix in lost { try story.rig.raw.delete(story.path(1, suffix)) }
+        try story.restart(losingPower: false, without: 1, expecting: expected)
+        let partitions = PartitionStorage(on: story.disk, in: "groups")
+        let snapshots = try SnapshotStore(on: story.disk, in: "groups", settings: JournalSettings())
+        for group in [0, 2] { try story.delete(group) }
+        try story.releaseAll()
+        #expect(story.keptFiles != [])
+        if isDropped {
+            try partitions.drop([GroupID(1)], with: snapshots)
+        } else {
+            try partitions.settle(GroupID(1), on: SegmentManifest())
+        }
+        try story.releaseAll()
+        #expect(story.keptFiles == [])
     }
 
     @Test func damageSparesTheEarlierEntriesOfAnEncryptedBatch() throws {

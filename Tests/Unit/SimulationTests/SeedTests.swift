@@ -12,6 +12,13 @@ import Testing
         #expect(report.violation == nil, "\(options)")
     }
 
+    /// A lagging replica repairs records that its peers have deleted, and no replica can read a value.
+    @Test(arguments: [(SimulationMode.damage, UInt64(91)), (.values, 96)])
+    func rareFaultsLoseNothing(mode: SimulationMode, seed: UInt64) {
+        let options = mode.options(seed: seed)
+        #expect(ClusterSimulation.run(options).violation == nil, "\(options)")
+    }
+
     @Test func aSeedReplaysExactly() {
         var options = SimulationOptions(seed: 7_001)
         options.faultSeconds = 2

@@ -165,6 +165,19 @@ final class PartitionStorage<Storage: Disk> {
             settings: settings,
             manifest: manifest
         )
+        let files = SegmentFiles(in: directory, of: group)
+        forgetReferences(of: [group], except: Set(manifest.segments.map(files.referencesPath)))
+    }
+
+    /// Follows a deletion of what a folder lists, which misses a `.refs` file that was lost or never created.
+    ///
+    /// Its claims would keep journal files from being freed and erased.
+    private func forgetReferences(of groups: [GroupID], except kept: Set<String> = []) {
+        let folders = Set(groups.map { Substring(folder($0)) })
+        (disk as? any SplicingDisk)?.ledger?.removeOwners { path in
+            let parent = path[..<(path.lastIndex(of: "/") ?? path.startIndex)]
+            return folders.contains(parent) && !kept.contains(path)
+        }
     }
 
     private func open(
@@ -234,6 +247,7 @@ extension PartitionStorage {
                 try disk.deleteDirectoryIfEmpty("\(directory)/\(group)")
             }
         }
+        forgetReferences(of: groups)
     }
 
     /// A group may have no segments; on a disk that filled up it may have those, and no folder of snapshots.

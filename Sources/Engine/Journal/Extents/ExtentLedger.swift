@@ -239,6 +239,12 @@ extension ExtentLedger {
 
     public func removeOwner(_ owner: String) { state.withLock { $0.remove(owner) } }
 
+    public func removeOwners(where isGone: (String) -> Bool) {
+        state.withLock { state in
+            for owner in state.owners.keys.filter(isGone).sorted() { state.remove(owner) }
+        }
+    }
+
     public func renameOwner(_ source: String, to target: String) {
         state.withLock { state in
             state.remove(target)
