@@ -87,7 +87,8 @@ class KubeCluster(ExitStack):
         controllers = f"--controllers={','.join(CONTROLLERS.split())}"
         period = "--horizontal-pod-autoscaler-sync-period=3s"
         self._start_component("kube-controller-manager", controllers, period, f"--root-ca-file={ca.cert}")
-        self._start_component("kube-scheduler")
+        # It can miss that a Pod's claim was bound, and by default tries again only after five minutes.
+        self._start_component("kube-scheduler", "--pod-max-in-unschedulable-pods-duration=5s")
         self._add_nodes()
         self.network.start(self.api, server.address)
         self.volumes = Volumes(self.api, self.folder / "volumes")
