@@ -18,7 +18,7 @@ struct TopicCatalogCache {
     mutating func update(_ current: SortedRecords<TopicRecord>, version: UInt64) -> [ByteSlice] {
         var deleted: [ByteSlice] = []
         let changes = current.changes(since: records)
-        let remaining = Set(changes.compactMap(\.new?.id))
+        let remaining = Set(changes.compactMap { $0.new?.id })
         for (old, new) in changes {
             if let old, !remaining.contains(old.id) {
                 deleted.append(ByteSlice(old.coordinatorKey))

@@ -24,9 +24,10 @@ let cacheTargets: [FuzzTarget] = [
         batch.write(to: &writer)
         reader = ByteReader(writer.slice)
         run.expect((try? Batch(from: &reader)) == batch, "the batch changes when it is encoded")
-        guard let operations = batch.operations(), batch.lock?.action.executes != false else {
-            return
-        }
+        // Some steps have units but no operations, and a node never gives those to its store.
+        guard let operations = batch.operations(), !operations.isEmpty,
+            batch.lock?.action.executes != false
+        else { return }
         let result = makeStore().execute(operations, of: batch, now: 1_000, scripts: ScriptEngine())
         writer = ByteWriter()
         result.write(to: &writer)

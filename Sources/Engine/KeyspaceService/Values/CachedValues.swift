@@ -75,7 +75,7 @@ struct CachedValues {
                 stepsMax: Self.stepsPerTurnMax
             )
         }
-        let histories = keyspace.histories.compactMap(\.valueLayout?.history)
+        let histories = keyspace.histories.compactMap { $0.valueLayout?.history }
         guard let own = histories.first else { return false }
         // Nobody reads an unfinished import.
         for history in histories.dropFirst()
