@@ -55,12 +55,9 @@ final class KeyspaceResolver {
         let name = Name(tenant: tenant, local: name ?? KeyspaceName.ofDefault)
         context.ask(.home) { front, reply in
             Self.confirm(name, front.context, reply: reply)
-        } completion: { [unowned self] (group: GroupID?) in
-            guard let group else {
-                return completion(.failure(ErrorMapping.unknown(keyspace: name.local)))
-            }
-            noteConfirmed(group)
-            completion(.success(group))
+        } completion: { [unowned self] (result: Result<GroupID, GRPCStatus>) in
+            if case .success(let group) = result { noteConfirmed(group) }
+            completion(result)
         }
     }
 
@@ -79,7 +76,7 @@ final class KeyspaceResolver {
         let group = Self.group(named: name, context)
         if let group, !context.owns(group) { return confirmed.contains(group) ? group : nil }
         if let group, Self.isServed(group, context) { return group }
-        if context.isHome { throw ErrorMapping.unknown(keyspace: name.local) }
+        if context.isHome, group == nil { throw ErrorMapping.unknown(keyspace: name.local) }
         return nil
     }
 
@@ -99,18 +96,18 @@ final class KeyspaceResolver {
     private static func confirm(
         _ name: Name,
         _ home: ShardContext,
-        reply: @escaping (GroupID?) -> Void
+        reply: @escaping (Result<GroupID, GRPCStatus>) -> Void
     ) {
         guard let group = group(named: name, home) else {
-            return reply(nil)
+            return reply(.failure(ErrorMapping.unknown(keyspace: name.local)))
         }
         let version = home.shard.metadataVersion
         home.ask(home.owner(of: group)) { front, reply in
             let owner = front.context
             guard !Self.isServed(group, owner) else { return reply(true) }
             owner.awaitMetadata(version: version) { reply(Self.isServed(group, owner)) }
-        } completion: { (exists: Bool) in
-            reply(exists ? group : nil)
+        } completion: { (isServed: Bool) in
+            reply(isServed ? .success(group) : .failure(ErrorMapping.keyspaceNotOpen))
         }
     }
 }
