@@ -174,7 +174,7 @@ struct FlagStore: Sendable {
 
     private func viewToChange(for caller: Caller) async throws -> (FlagView, Lineage?) {
         let snapshot = try await views.current(for: caller)
-        let lineage = await views.keyspace.lineage(of: snapshot, in: caller.identity.tenant)
+        let lineage = try await views.keyspace.lineage(of: snapshot, in: caller.identity.tenant)
         return (snapshot.view, lineage)
     }
 

@@ -103,7 +103,7 @@ public final class SchemaRegistry: APIRoutes {
         _ plan: (RegistrySnapshot) async throws -> Plan<Value>
     ) async throws -> (Plan<Value>, Lineage?) {
         let (current, tenant) = (try await views.current(for: caller), caller.identity.tenant)
-        let lineage = await views.keyspace.lineage(of: current, in: tenant)
+        let lineage = try await views.keyspace.lineage(of: current, in: tenant)
         let snapshot = RegistrySnapshot(
             view: current.view,
             tenant: tenant,

@@ -87,9 +87,14 @@ extension SystemKeyspace {
     public func lineage(
         of snapshot: ViewSnapshot<some CountingView>,
         in tenant: TenantID
-    ) async -> Lineage? {
+    ) async throws -> Lineage? {
         let view = snapshot.view
-        guard let image = await node.metadata(),
+        var image = await node.metadata()
+        // Metadata from before the cluster had an identity would make its own writes look foreign.
+        if view.lineageEntry != nil, image?.identity == nil {
+            image = try await node.currentMetadata()
+        }
+        guard let image,
             view.lineageEntry != nil || image.level ?? .first >= .integrity && image.identity != nil
         else { return nil }
         return Lineage(

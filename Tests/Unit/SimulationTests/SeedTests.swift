@@ -12,9 +12,16 @@ import Testing
         #expect(report.violation == nil, "\(options)")
     }
 
-    /// A lagging replica repairs records that its peers have deleted, and no replica can read a value.
-    @Test(arguments: [(SimulationMode.damage, UInt64(91)), (.values, 96)])
-    func rareFaultsLoseNothing(mode: SimulationMode, seed: UInt64) {
+    /// Seeds that reach states which a few random ones miss.
+    @Test(arguments: [
+        // A lagging replica repairs records that its peers have deleted.
+        (SimulationMode.damage, UInt64(91)),
+        // No replica can read a value.
+        (.values, 96),
+        // A node's metadata lacks the cluster's identity, or lists a keyspace that it has not opened.
+        (.registry, 53), (.registry, 62),
+    ])
+    func rareStatesAreHandled(mode: SimulationMode, seed: UInt64) {
         let options = mode.options(seed: seed)
         #expect(ClusterSimulation.run(options).violation == nil, "\(options)")
     }
