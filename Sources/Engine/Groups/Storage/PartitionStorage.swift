@@ -165,8 +165,8 @@ final class PartitionStorage<Storage: Disk> {
             settings: settings,
             manifest: manifest
         )
-        let files = SegmentFiles(in: directory, of: group)
-        forgetReferences(of: [group], except: Set(manifest.segments.map(files.referencesPath)))
+        let (files, listed) = (SegmentFiles(in: directory, of: group), manifest.segments)
+        forgetReferences(of: [group], except: Set(listed.map(files.referencesPath)))
     }
 
     /// Follows a deletion of what a folder lists, which misses a `.refs` file that was lost or never created.
