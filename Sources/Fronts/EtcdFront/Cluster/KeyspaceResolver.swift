@@ -107,7 +107,8 @@ final class KeyspaceResolver {
             guard !Self.isServed(group, owner) else { return reply(true) }
             owner.awaitMetadata(version: version) { reply(Self.isServed(group, owner)) }
         } completion: { (isServed: Bool) in
-            reply(isServed ? .success(group) : .failure(ErrorMapping.keyspaceNotOpen))
+            // A node opens no new replica while it replays the metadata.
+            reply(isServed ? .success(group) : .failure(ErrorMapping.notCaughtUp))
         }
     }
 }

@@ -238,13 +238,6 @@ enum ErrorMapping {
 
     static let learner = failed("rpc not supported for learner")
 
-    /// The metadata lists the keyspace, but a node that is catching up opens no new replica.
-    static let keyspaceNotOpen = GRPCStatus(
-        .unavailable,
-        "martlet: this member has not opened the keyspace yet; retry the request or use another member",
-        reason: .unavailable
-    )
-
     static let noLeader = GRPCStatus(.unavailable, etcd: "no leader", reason: .noLeader)
 
     /// Ours alone; unavailable, as the keyspace comes back when nodes without damage do.
