@@ -300,15 +300,12 @@ extension RecordRepair {
             attempt.receive(answer, to: id, from: .peer(node))
         case .request(let offsets):
             var answer = CopyAnswer.unknown
-            if let machine = table[group]?.machine {
-                let start = machine.partition.localStartOffset
-                answer =
-                    offsets.lowerBound < start
-                    ? .absent(until: start) : machine.copyFromMemory(offsets)
+            if let machine = table[group]?.machine,
+                offsets.lowerBound >= machine.partition.localStartOffset
+            {
+                answer = machine.copyFromMemory(offsets)
                 if case .absent = answer,
-                    (start..<max(start, machine.segments.endOffset ?? start)).contains(
-                        offsets.lowerBound
-                    )
+                    offsets.lowerBound < machine.segments.endOffset ?? .zero
                 {
                     let purpose = RepairRead.Purpose.copy(
                         offsets,
