@@ -31,18 +31,6 @@ extension Segments {
         condemned.removeAll { !known.contains(SegmentFiles.name(of: $0)) }
     }
 
-    /// Deletes all segment files of a dropped partition.
-    public func removeAll() throws(StorageError) {
-        try checkAlive()
-        if let file = active?.file { disk.close(file) }
-        active = nil
-        sealed = []
-        condemned = []
-        rewrite = nil
-        let names = try mortal { (disk) throws(DiskError) in try disk.list(files.folder) }
-        try remove(names.map { "\(files.folder)/\($0)" })
-    }
-
     func remove(_ paths: [String]) throws(StorageError) {
         try mortal { (disk) throws(DiskError) in
             for path in paths {

@@ -137,9 +137,6 @@ struct SegmentsTests {
         try segments.sweep(behind: try segments.sync())
         #expect(try disk.list("groups/2000/segments").count == names - 4)
         #expect(try segments.all(from: 0).first?.baseOffset == states[2].baseOffset)
-        try segments.removeAll()
-        #expect(try disk.list("groups/2000/segments") == [])
-        #expect(segments.endOffset == nil)
     }
 
     @Test mutating func aFullDiskIsTriedAgain() throws {
