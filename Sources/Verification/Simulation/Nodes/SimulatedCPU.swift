@@ -37,6 +37,8 @@ struct WorkCosts: Sendable {
             switch item {
             case .nodeHeartbeat, .watermark, .note: continue
             case .leads: cost += announcement * groupWeight
+            // These groups have a replica on every member, and a cluster of any size has one of each.
+            case .raft(.control, _), .raft(.defaultKeyspace, _): cost += message
             default: cost += message * groupWeight
             }
         }
