@@ -139,11 +139,6 @@ extension Mutant {
     /// Makes the runs cheap for the mutants that need many seeds, and their faults dense.
     private func shorten(_ options: inout SimulationOptions) {
         switch self {
-        case .journal(.damageForgottenAtRoll):
-            // One group's snapshots release journal files while the other is still being repaired.
-            options.shrink(toSeconds: 6, faultPause: 100_000_000)
-            options.faults += [.kill, .partitions]
-            (options.clientPause, options.recordPause) = (20_000_000, 20_000_000)
         case .groups(.expiryIsProposedOnce):
             options.shrink(toSeconds: 6, faultPause: 50_000_000)
             (options.clients, options.clientPause) = (3, 20_000_000)
