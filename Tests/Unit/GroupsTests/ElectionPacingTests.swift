@@ -172,6 +172,32 @@ import Testing
         #expect(fixture.electionCount == 400)
     }
 
+    @Test func manyPeersShareAWindowToReconnectToOneNode() throws {
+        let fixture = try Fixture(nodes: 9, partitions: 90, window: 8)
+        fixture.cluster[9].isCutOff = true
+        try fixture.run(ticks: 1_000) {
+            fixture.ledCount == 90 && fixture.live.allSatisfy { $0.awakeGroupCount == 0 }
+        }
+        // The node is back, but too busy to answer.
+        var contacted: Set<GroupID> = []
+        for member in fixture.cluster.members {
+            member.losesItem = {
+                guard case .raft(let group, let message) = $0, group > .lastReserved else {
+                    return false
+                }
+                if message.target == ReplicaID(9) { contacted.insert(group) }
+                return message.source == ReplicaID(9)
+            }
+        }
+        fixture.cluster[9].isCutOff = false
+        fixture.cluster.tick(15)
+        // Its groups are on two of the eight peers, which take a quarter of a window each.
+        #expect(contacted.count == 2 * 2)
+
+        for member in fixture.cluster.members { member.losesItem = nil }
+        try fixture.settle()
+    }
+
     @Test func groupsWithoutAMajoritySleepUntilItReturns() throws {
         let fixture = try Fixture(partitions: 60)
         for node: UInt64 in [2, 3] { fixture.cluster[node].isCutOff = true }

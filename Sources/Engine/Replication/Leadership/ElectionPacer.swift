@@ -36,6 +36,9 @@ public final class ElectionPacer {
         /// The ticks that other nodes are given to notice a silence, before which they ignore pre-votes.
         static let ticksToAgreeOnSilence = 3
 
+        /// Keeps a shard's reconnections going in a large cluster.
+        static let reconnectionSharesMax = 8
+
         /// The replicas that one tick may move between priorities.
         static let examinedPerTickMax = 4_096
     }
@@ -154,8 +157,8 @@ public final class ElectionPacer {
         for priority in ElectionPriority.allCases
         where priority != .requested && priority != .standby {
             // The front is taken even if the window is full, which discards the entries that have left.
-            while let replica = queue.first(priority), budget > 0,
-                backgroundTurns.count < window, backgroundRate.allowsTurn
+            while let replica = queue.first(priority), budget > 0, hasRoom(for: priority),
+                backgroundRate.allowsTurn
             {
                 budget -= 1
                 if let lower = demotion(of: replica, from: priority) {
@@ -167,6 +170,16 @@ public final class ElectionPacer {
                 }
             }
         }
+    }
+
+    /// All peers of a returning node reconnect to it at once, so each takes only a share of a window.
+    ///
+    /// Otherwise the node would answer so late that it fell silent, and returned, again and again.
+    private func hasRoom(for priority: ElectionPriority) -> Bool {
+        guard backgroundTurns.count < window else { return false }
+        guard priority == .reconnecting else { return true }
+        let shares = min(max(1, peers.count / 2), Limits.reconnectionSharesMax)
+        return backgroundTurns.count { $0.priority == .reconnecting } < max(1, window / shares)
     }
 
     /// Liveness is consulted as late as possible, so that a node that starts late still gets its groups.

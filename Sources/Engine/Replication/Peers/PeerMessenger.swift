@@ -33,6 +33,9 @@ public final class PeerMessenger {
 
     init(_ context: ReplicationContext) { self.context = context }
 
+    /// The number of peers that this shard has sent anything to.
+    var count: Int { outboxes.count }
+
     var hasPendingItems: Bool { outboxes.contains { !$0.isEmpty } }
 
     /// Queues an item, which may be lost, duplicated or reordered on the way.
