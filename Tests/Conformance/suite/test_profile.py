@@ -49,11 +49,17 @@ def timers(node):
 
 def test_pprof_shows_the_functions_and_threads_of_a_busy_node(cluster, tmp_path):
     path = tmp_path / "cpu.pprof"
-    with load(cluster):
+
+    def sample_a_request():
+        path.unlink(missing_ok=True)
         result = json.loads(cluster.cli("debug", "profile", path, "--duration", "2s", "-o", "json").stdout)
-    assert (result["node"], result["symbols"], result["lost_samples"]) == ("n1", True, 0)
-    top = pprof("-top", "-nodefraction=0", path)
-    assert "Type: cpu" in top and "NIOPosix.SelectableEventLoop.run()" in top and "MartletEtcdFront." in top
+        assert (result["node"], result["symbols"], result["lost_samples"]) == ("n1", True, 0)
+        top = pprof("-top", "-nodefraction=0", path)
+        return "MartletEtcdFront." in top and (result, top)
+
+    with load(cluster):
+        result, top = wait_until(sample_a_request, "a sample of the etcd front")
+    assert "Type: cpu" in top and "NIOPosix.SelectableEventLoop.run()" in top
     assert f"Total samples = {result['samples']} " in pprof("-top", "-sample_index=samples", path)
     assert re.search(r"thread:.*NIO-", pprof("-tags", path), re.S)
     assert timers(cluster.nodes[0]) == 0
@@ -115,8 +121,14 @@ def test_a_stripped_program_needs_the_symbols_of_the_same_build(cluster, tmp_pat
         done = profile("unsaved", "--symbols", unusable)
         assert done.returncode == 1 and "cannot read the symbols" in done.stderr
     (tmp_path / "martlet.debug").symlink_to(symbols)
-    assert profile("beside").returncode == 0
-    assert "SelectableEventLoop.run()" in pprof("-top", "-nodefraction=0", tmp_path / "beside")
+
+    def names_the_event_loop():
+        (tmp_path / "beside").unlink(missing_ok=True)
+        assert profile("beside").returncode == 0
+        return "SelectableEventLoop.run()" in pprof("-top", "-nodefraction=0", tmp_path / "beside")
+
+    # An optimized node may yield only a few samples in a second.
+    wait_until(names_the_event_loop, "a sample of the event loop")
 
 
 @pytest.mark.long
