@@ -69,7 +69,10 @@ def test_pprof_shows_the_functions_and_threads_of_a_busy_node(cluster, tmp_path)
     assert path.read_bytes() == saved
 
 
-def test_memory_follows_each_subsystem(cluster, name):
+def test_memory_follows_each_subsystem(make_cluster, name):
+    # The shared node may hold 1 MiB of keys, from which a keyspace takes a snapshot and frees its log.
+    cluster = make_cluster(1, flags=FLAGS)
+
     def memory():
         result = json.loads(cluster.cli("debug", "profile", "--duration", "0", "-o", "json").stdout)
         assert result["file"] is None and result["resident_bytes"] > 0
