@@ -94,6 +94,57 @@ import Testing
         #expect((2_100..<30_000).contains(rows))
     }
 
+    /// `converging` always inserts between the last two elements that it has inserted.
+    @Test(
+        arguments: ["before", "after", "converging"],
+        [(1_000, 10), (400, 8_000), (140, 70_000)]
+    )
+    func insertionsAtOnePlaceWriteLittleAtAnyElementSize(
+        side: String,
+        elements: (count: Int, bytes: Int)
+    ) throws {
+        func value(_ number: Int) -> String {
+            "\(number)" + String(repeating: "v", count: elements.bytes)
+        }
+        var expected = [-1, -2, -3]
+        _ = try partitions.execute(partitions.batch([["rpush", "l"] + expected.map(value)]))
+        for number in 0..<elements.count {
+            let pivot = side == "converging" && number > 0 ? number - 1 : -2
+            let isAfter = side == "converging" ? number.isMultiple(of: 2) : side == "after"
+            let words = ["linsert", "l", isAfter ? "after" : "before", value(pivot), value(number)]
+            _ = try partitions.execute(partitions.batch([words]))
+            try #require(partitions.writtenBytes < (1 << 20) + elements.bytes + 1_000)
+            expected.insert(
+                number,
+                at: try #require(expected.firstIndex(of: pivot)) + (isAfter ? 1 : 0)
+            )
+        }
+        let volatile = Store(kilobytes: 1 << 20)
+        for number in expected { try volatile.run("rpush l \(value(number))") }
+        let agrees = try partitions.run("lrange l 0 -1") == volatile.run("lrange l 0 -1")
+        #expect(agrees && partitions.longestKeyBytes < 80)
+    }
+
+    @Test(arguments: 1...5 as ClosedRange<UInt64>)
+    func labelsFitBetweenAnyNeighbours(seed: UInt64) throws {
+        var random = EvictionPolicy(.lru, seed: seed)
+        var (labels, index) = ([ListLabels.Label](), 0)
+        for _ in 0..<2_000 {
+            if random.random(below: 200) == 0 { index = random.random(below: labels.count + 1) }
+            let lower = index > 0 ? labels[index - 1] : []
+            let upper = index < labels.count ? labels[index] : []
+            let count = 1 + random.random(below: 3)
+            let gapMin = UInt128(1) << random.random(below: 20)
+            let free = ListLabels(count: count, after: lower, before: upper, gapMin: gapMin)
+            labels.insert(contentsOf: (0..<count).map { free[$0] }, at: index)
+            index += random.random(below: count + 1)
+        }
+        let isOrdered = zip(labels, labels.dropFirst()).allSatisfy {
+            $0.lexicographicallyPrecedes($1)
+        }
+        #expect(isOrdered && labels.contains { $0.count > 3 })
+    }
+
     @Test func aHashThatNoReplyHoldsCanBeListedAndScanned() throws {
         let (volatile, value) = (Store(kilobytes: 1 << 20), String(repeating: "v", count: 15 << 20))
         for line in (0..<9).map({ ["hset", "h", "f\($0)", value] }) {

@@ -21,6 +21,10 @@ final class DurablePartitions {
 
     /// The rows that the last round has set or deleted.
     private(set) var writtenRows = 0
+    private(set) var writtenBytes = 0
+
+    /// Among the rows that any round has written.
+    private(set) var longestKeyBytes = 0
     private var memories: [PartitionRound.Memory?]
     private let scripts = ScriptEngine()
     private var lastNumber: UInt64 = 0
@@ -51,6 +55,10 @@ final class DurablePartitions {
         round.sweeps = sweeps
         let outcome = try #require(round.run(on: keyspaces[index], mayTakeLong: true))
         writtenRows = outcome.writes.changes.count
+        writtenBytes = outcome.writes.changes.reduce(0) {
+            $0 + $1.key.count + ($1.value?.count ?? 0)
+        }
+        longestKeyBytes = outcome.writes.changes.reduce(longestKeyBytes) { max($0, $1.key.count) }
         if writtenRows > 0 {
             let writes = try RowCodec.decode(RowCodec.encode(outcome.writes), needsRoom: true)
             _ = try keyspaces[index].apply(.writeRows(writes), at: .zero).get()

@@ -6,11 +6,13 @@ internal import MartletKeyspace
 /// Labels leave gaps, so an insertion seldom changes another row (Bender et al., "Two simplified
 /// algorithms for maintaining order in a list", 2002).
 final class StoredList: StoredCollection, ElementList {
-    private static let firstLabel: UInt128 = 1 << 127
-    private static let step: UInt128 = 1 << 64
+    private typealias Label = ListLabels.Label
+
+    /// A unit relabels elements only while its writes stay within this size.
+    private static let relabeledBytesMax = 1 << 20
 
     /// The labels of the first and last element, if the unit has pushed them.
-    private var ends: (first: UInt128?, last: UInt128?)
+    private var ends: (first: Label?, last: Label?)
 
     subscript(index: Int) -> ByteSlice { self[index..<index + 1].first ?? .empty }
 
@@ -30,40 +32,56 @@ final class StoredList: StoredCollection, ElementList {
         for row in rows(at: indices, in: .byRank) { set(row: row.key, to: nil, adding: -1) }
     }
 
-    private func freeLabel(at index: Int) -> UInt128 {
-        guard count > 0 else { return Self.firstLabel }
-        guard index > 0 else { return (ends.first ?? label(at: 0)) &- Self.step }
-        guard index < count else { return (ends.last ?? label(at: count - 1)) &+ Self.step }
-        if label(at: index) &- label(at: index - 1) < 2 { spreadLabels(around: index) }
-        let before = label(at: index - 1)
-        return before &+ (label(at: index) &- before) / 2
+    private func freeLabel(at index: Int) -> Label {
+        let (lower, upper) = (label(at: index - 1), label(at: index))
+        let free = ListLabels(count: 1, after: lower, before: upper)
+        guard free.digitCount > max(1, lower.count, upper.count),
+            spreadLabels(around: index, shorterThan: free.digitCount)
+        else { return free[0] }
+        return ListLabels(count: 1, after: label(at: index - 1), before: label(at: index))[0]
     }
 
     /// Relabels the smallest window that is sparse enough; a larger one must be sparser, to last longer.
-    private func spreadLabels(around index: Int) {
-        ends = (nil, nil)
+    ///
+    /// Returns false if that would write too much.
+    private func spreadLabels(around index: Int, shorterThan digitCount: Int) -> Bool {
         var radius = 8
         while rows.failure == nil {
             let window = max(0, index - radius)..<min(count, index + radius)
-            let margin = Self.step &* UInt128(window.count)
-            let low = label(at: window.lowerBound) &- (window.lowerBound == 0 ? margin : 0)
-            let high = label(at: window.upperBound - 1) &+ (window.upperBound == count ? margin : 0)
-            let gap = (high &- low) / UInt128(window.count - 1)
-            if gap >= UInt128(16 * radius) * UInt128(radius) || window.count == count {
-                let values = self[window]
+            let found = rows(at: window, in: .byRank)
+            let bytes = found.reduce(0) { $0 + 2 * $1.key.count + $1.valueByteCount }
+            guard rows.byteCountOfUnit + bytes <= Self.relabeledBytesMax else { break }
+            let labels = ListLabels(
+                count: window.count,
+                after: label(at: window.lowerBound - 1),
+                before: label(at: window.upperBound),
+                gapMin: UInt128(16 * radius * radius)
+            )
+            if labels.digitCount < digitCount {
+                let values = found.map(rows.value)
                 remove(window)
                 for (number, value) in values.enumerated() {
-                    set(row: key(of: low &+ gap &* UInt128(number)), to: value, adding: 1)
+                    set(row: key(of: labels[number]), to: value, adding: 1)
                 }
-                return
+                return true
             }
             radius *= 2
         }
+        return false
     }
 
-    private func label(at index: Int) -> UInt128 {
-        rows(at: index..<index + 1, in: .byRank).first?.key.bigEndian(at: sectionBytes) ?? 0
+    /// Empty beyond the ends of the list.
+    private func label(at index: Int) -> Label {
+        guard (0..<count).contains(index) else { return [] }
+        if index == 0, let first = ends.first { return first }
+        if index == count - 1, let last = ends.last { return last }
+        guard let key = rows(at: index..<index + 1, in: .byRank).first?.key else { return [] }
+        return stride(from: sectionBytes, to: key.count, by: UInt128.bitWidth / 8).map {
+            key.bigEndian(at: $0)
+        }
     }
 
-    private func key(of label: UInt128) -> ByteSlice { key(in: .byRank) { $0.bigEndian(label) } }
+    private func key(of label: Label) -> ByteSlice {
+        key(in: .byRank) { writer in for digit in label { writer.bigEndian(digit) } }
+    }
 }
