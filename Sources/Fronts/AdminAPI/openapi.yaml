@@ -791,7 +791,7 @@ paths:
                 required: [revision, prefixes]
                 properties:
                   revision: {type: integer}
-                  keyspace_id: {type: string, description: Differs from that of an earlier keyspace of this name.}
+                  keyspace_id: {type: string, description: Differs from that of an earlier keyspace of this name. It is absent until an upgrade to 0.2.0 is finalized.}
                   items: {type: array, items: {$ref: "#/components/schemas/KeyValue"}}
                   prefixes: {type: array, items: {$ref: "#/components/schemas/Bytes"}}
         default: {$ref: "#/components/responses/Error"}

@@ -15,12 +15,14 @@ from confluent_kafka import Consumer, Producer
 from kafka.partitioner import murmur2
 
 from harness import consume, create_topic, produce, run, wait_until
-from harness.admin import AdminAPI, APIError, basic, console_url, segment, with_admin_api
+from harness.admin import AdminAPI, APIError, add_http_listeners, basic, console_url, segment, with_admin_api
+from harness.cluster import PASSWORD, USER
 from harness.consumers import commit_offset, committed_offset
 from harness.etcd import rpc
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.runbook import steps
 from harness.system import ROOT
+from released import THIRD, stored_cluster
 
 TOOLS = ROOT / ".build-venv-observability" / "bin"
 JSON = {"Content-Type": "application/json"}
@@ -503,6 +505,60 @@ def test_keys(tenants, root, acme):
     acme.post("keyspaces", {"name": "config"})
     assert acme.status("GET", f"{path}/changes", **position) == 410
     acme.delete(path)
+
+
+@pytest.mark.parametrize("later_writes", [0, 9])
+def test_no_cursor_of_a_keyspace_continues_in_another(tenants, acme, name, later_writes):
+    path = f"keyspaces/{name}"
+
+    def create(writes):
+        acme.post("keyspaces", {"name": name})
+        etcd = tenants.acme.etcd(keyspace=name)
+        for number in range(writes):
+            for key in (b"versions", b"kept%d" % number, b"deleted%d" % number):
+                etcd.put(key, b"")
+            acme.delete(f"{path}/key", key=f"deleted{number}")
+
+    routes = {
+        route.rsplit("/", 1)[1]: {"limit": 1}
+        for route, methods in acme.get("openapi.json")["paths"].items()
+        if route.startswith("/keyspaces/{name}/") and "parameters/cursor" in json.dumps(methods)
+    }
+    routes["history"]["key"] = "versions"
+    create(3)
+    cursors = {route: acme.get(f"{path}/{route}", **query)["next_cursor"] for route, query in routes.items()}
+
+    def statuses(path, cursors):
+        return {
+            acme.status("GET", f"{path}/{route}", **routes[route], cursor=cursors[route]) for route in routes
+        }
+
+    released = {route: cursor.partition(".")[0] for route, cursor in cursors.items()}
+    assert statuses(path, cursors) == statuses(path, released) == {200}
+    assert statuses("keyspaces/default", cursors) == {409}
+    acme.delete(path)
+    create(later_writes)
+    assert statuses(path, cursors) == {409}
+    acme.delete(path)
+
+
+@pytest.mark.long
+def test_older_nodes_get_no_keyspace_id_from_a_client(make_cluster):
+    cluster = stored_cluster(make_cluster, THIRD, flags=["--hold-feature-level"])
+    node = cluster.nodes[0]
+    add_http_listeners(node)
+    cluster.start()
+    api = AdminAPI(console_url(node), cluster.ssl_context(), {"Authorization": basic(USER, PASSWORD)})
+    for key in (b"a", b"b"):
+        cluster.etcd().put(key, b"")
+
+    def ids():
+        page = api.get("keyspaces/default/keys", limit=1)
+        return "keyspace_id" in page, "." in page["next_cursor"]
+
+    assert ids() == (False, False)
+    cluster.cli("cluster", "upgrade", "finalize")
+    wait_until(lambda: ids() == (True, True), "the keyspace's ID")
 
 
 def test_tenants_users_and_acls(tenants, root):

@@ -38,18 +38,16 @@ struct KeyView: Encodable, Sendable {
 
 /// Reads pages of a keyspace's keys, of one key's versions, and of changes.
 struct KeyBrowser: Sendable {
-    struct List: Encodable {
+    struct List: Encodable, KeyspacePage {
         var items: [KeyView] = []
         var prefixes: [BytesField] = []
         let total: Int64
         let revision: Int64
-
-        /// Differs from that of an earlier keyspace of this name; nil if the node has only just heard of it.
         var keyspaceId: String?
         var nextCursor: String?
     }
 
-    struct History: Encodable {
+    struct History: Encodable, KeyspacePage {
         var items: [KeyView] = []
         var compacted = false
         var nextCursor: String?

@@ -41,16 +41,23 @@ enum KeyRoutes {
         add(&table, .post, "revert", []) { request, keys in
             try await KeyRevertRoute.respond(to: request, keys.client.history)
         }
-        add(&table, .get, "deleted", ["prefix", "encoding", "limit", "cursor"]) { request, keys in
-            let prefix = try request.bytes("prefix")
-            return try .json(
-                await keys.deleted(prefix: prefix, from: request.cursor, limit: request.limit)
-            )
+        let deleted = ["prefix", "encoding", "limit", "cursor"]
+        table.add(.get, "keyspaces/{name}/deleted", query: deleted) { request, caller in
+            let found = try await page(request, caller) { keys, from in
+                try await keys.deleted(
+                    prefix: request.bytes("prefix"),
+                    from: from,
+                    limit: request.limit
+                )
+            }
+            return try .json(found)
         }
-        add(&table, .get, "history", key + ["limit", "cursor"]) { request, keys in
-            try .json(
-                await keys.history(of: request.key, from: request.cursor, limit: request.limit)
-            )
+        let history = key + ["limit", "cursor"]
+        table.add(.get, "keyspaces/{name}/history", query: history) { request, caller in
+            let found = try await page(request, caller) { keys, from in
+                try await keys.history(of: request.key, from: from, limit: request.limit)
+            }
+            return try .json(found)
         }
         let feed = ["after", "keyspace_id", "prefix", "encoding", "wait_ms"]
         table.add(.get, "keyspaces/{name}/changes", query: feed) { request, caller in
@@ -83,17 +90,29 @@ enum KeyRoutes {
         return try await KeyBrowser(client: caller.client.keyspace(name))
     }
 
+    private static func page<Page: KeyspacePage>(
+        _ request: APIRequest,
+        _ caller: Caller,
+        _ read: (KeyBrowser, _ position: ByteSlice?) async throws -> Page
+    ) async throws -> Page {
+        let keys = try await browser(request, caller)
+        let identity = KeyspaceIdentity(name: try request.path(), caller: caller)
+        return try await identity.page(at: request["cursor"]) { try await read(keys, $0) }
+    }
+
     private static func list(
         _ request: APIRequest,
         _ caller: Caller
     ) async throws -> KeyBrowser.List {
-        var list = try await browser(request, caller).list(
-            prefix: request.bytes("prefix"),
-            delimiter: TextSearch(request["delimiter"] ?? "", ignoresCase: false),
-            from: request.cursor,
-            limit: request.limit
-        )
-        list.keyspaceId = id(of: try request.path(), for: caller)
+        var list = try await page(request, caller) { keys, from in
+            try await keys.list(
+                prefix: request.bytes("prefix"),
+                delimiter: TextSearch(request["delimiter"] ?? "", ignoresCase: false),
+                from: from,
+                limit: request.limit
+            )
+        }
+        list.keyspaceId = KeyspaceIdentity(name: try request.path(), caller: caller).publishedID
         return list
     }
 
@@ -110,18 +129,11 @@ enum KeyRoutes {
             prefix: request.bytes("prefix"),
             wait: request.wait
         )
-        // The call is authorized by now, and the name may have passed on just before it arrived.
-        if let expected = request["keyspace_id"],
-            id(of: try request.path(), for: try await caller.refreshed()) != expected
-        {
+        let identity = KeyspaceIdentity(name: try request.path(), caller: caller)
+        guard try await !identity.isReplaced(since: request["keyspace_id"]) else {
             throw APIError(.compacted, "the keyspace has been replaced: list the keys again")
         }
         return changes
-    }
-
-    private static func id(of keyspace: String, for caller: Caller) -> String? {
-        let name = caller.metadata.tenancy[caller.identity.tenant]?.qualify(keyspace)
-        return name.flatMap(caller.metadata.keyspace(named:)).map { "\($0.group.number)" }
     }
 
     /// A plain put would detach the key from its lease, and so keep it from ever expiring.
