@@ -26,6 +26,8 @@ public final class SingleClusterCheck: Sendable {
     public init(patience: Duration = .milliseconds(500)) { self.patience = patience }
 
     /// Asks all endpoints at once, without credentials, and throws `otherCluster` if two disagree.
+    ///
+    /// A check that is interrupted throws too.
     public func verify(
         _ endpoints: [Endpoint],
         _ access: ClientAccess
@@ -34,12 +36,19 @@ public final class SingleClusterCheck: Sendable {
             passedAt.withLock({ $0.map { $0 + Self.validity < .now } ?? true })
         else { return }
         let anonymous = ClientAccess(tls: access.tls.map(Self.withoutALPN))
-        let identities = await identities(of: endpoints, anonymous)
+        let identities: [String]
+        if Task.isCancelled {
+            // A cancelled task may still connect to clean up, and other calls will share its connection.
+            identities = await Task { await self.identities(of: endpoints, anonymous) }.value
+        } else {
+            identities = await self.identities(of: endpoints, anonymous)
+            guard !Task.isCancelled else { throw ConnectionFailure(endpoints[0], .cancelled) }
+        }
         let known = zip(endpoints, identities).filter { !$0.1.isEmpty }
         if let first = known.first, let other = known.first(where: { $0.1 != first.1 }) {
             throw ConnectionFailure(other.0, .otherCluster(than: first.0))
         }
-        if !Task.isCancelled { passedAt.withLock { $0 = .now } }
+        passedAt.withLock { $0 = .now }
     }
 
     /// One for each endpoint; empty if it is not known.

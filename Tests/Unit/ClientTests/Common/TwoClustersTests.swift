@@ -1,5 +1,6 @@
 import MartletClientCore
 import MartletTesting
+import NIOCore
 import Testing
 
 @testable import MartletClient
@@ -14,7 +15,9 @@ struct TwoClustersTests {
                     ClientConfiguration(endpoints: port(one).endpoints + port(other).endpoints)
                 }
                 let services = both(\.servicesConfiguration)
-                try await awaitIdentities(at: AccessProvider(services, protocols: []).endpoints)
+                let endpoints = try AccessProvider(services, protocols: []).endpoints
+                try await awaitIdentities(at: endpoints)
+                try await expectCancelledChecksToFail(at: endpoints)
 
                 let keys = try CoordinationClient(configuration: both(\.coordinationConfiguration))
                 defer { keys.shutdown() }
@@ -34,6 +37,30 @@ struct TwoClustersTests {
         while (try? await SingleClusterCheck().verify(endpoints, ClientAccess())) != nil {
             try #require(ContinuousClock.now < deadline, "the clusters have no identities")
         }
+    }
+
+    private func expectCancelledChecksToFail(at endpoints: [Endpoint]) async throws {
+        let cleanUp = Task {
+            withUnsafeCurrentTask { $0?.cancel() }
+            try await SingleClusterCheck(patience: .seconds(60)).verify(endpoints, ClientAccess())
+        }
+        await #expect(throws: ConnectionFailure.self) { try await cleanUp.value }
+
+        let proxy = FaultyProxy()
+        proxy.mode = .frozen
+        let listener = try await proxy.listen(forwardingTo: endpoints[1].port)
+        defer {
+            listener.close(promise: nil)
+            proxy.dropConnections()
+        }
+        let slow = Endpoint(host: "127.0.0.1", port: try #require(listener.localAddress?.port))
+        let interrupted = Task {
+            try await SingleClusterCheck(patience: .seconds(60))
+                .verify([endpoints[0], slow], ClientAccess())
+        }
+        try await eventually("the check reaches the proxy") { proxy.hasAccepted }
+        interrupted.cancel()
+        await #expect(throws: ConnectionFailure.self) { try await interrupted.value }
     }
 
     private func expectRejection(_ call: () async throws -> Void) async {

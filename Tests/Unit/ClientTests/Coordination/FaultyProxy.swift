@@ -20,6 +20,8 @@ final class FaultyProxy: Sendable {
         set { state.withLock { $0.mode = newValue } }
     }
 
+    var hasAccepted: Bool { state.withLock { !$0.channels.isEmpty } }
+
     /// Runs `body` with a client that starts at the proxy, and optionally knows the real endpoints too.
     static func withClient(
         failsOver: Bool,
