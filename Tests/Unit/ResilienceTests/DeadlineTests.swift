@@ -51,6 +51,25 @@ struct DeadlineTests {
         }
     }
 
+    @Test(arguments: [Idempotency.idempotent, .nonIdempotent])
+    func anInterruptedRetryNamesItsReasonAndStaysUnknown(kind: Idempotency) async throws {
+        try await VirtualTime.run { time in
+            let resilience = Resilience.standard(
+                timeout: .seconds(2),
+                environment: time.environment
+            )
+            let error = await policyError {
+                try await resilience.run(kind) {
+                    if $0.attempt == 1 { throw Failure.notSent }
+                    try await time.stall()
+                }
+            }
+            #expect(error?.code == .deadlineExceeded && error?.isOutcomeUnknown == true)
+            #expect(error?.earlierError as? Failure == .notSent && error?.underlying == nil)
+            #expect(time.events == ["retry", "deadline_exceeded"])
+        }
+    }
+
     @Test(arguments: [(30, 30), (500, 60)])
     func aNestedCallGetsTheEarlierLimit(inner: Int, expected: Int) async throws {
         try await VirtualTime.run { time in

@@ -12,7 +12,10 @@ extension MartletError: ClassifiedError {
             case .bulkheadFull, .rateLimited, .concurrencyLimited:
                 (.resourceExhausted, error.description)
             }
-        let detail = (error.underlying as? MartletError).map { ": " + $0.message } ?? ""
+        var detail = (error.underlying as? MartletError).map { ": " + $0.message } ?? ""
+        if let earlier = error.earlierError as? MartletError, !detail.hasSuffix(earlier.message) {
+            detail += "; an earlier attempt failed: " + earlier.message
+        }
         var wrapped = MartletError(
             code,
             reason + detail,

@@ -27,6 +27,9 @@ public struct ResilienceError: ClassifiedError, CustomStringConvertible {
     /// The error that an interrupted operation threw, unless it was `CancellationError`.
     public let underlying: (any Error)?
 
+    /// The error of the last attempt that a ``Retry`` repeated before the call was interrupted.
+    public internal(set) var earlierError: (any Error)?
+
     /// Whether an interrupted operation may have been applied.
     public let isOutcomeUnknown: Bool
 
@@ -56,7 +59,7 @@ public struct ResilienceError: ClassifiedError, CustomStringConvertible {
         wasSent = classification.wasSent
     }
 
-    /// The reason, whether the call may have been applied, and the underlying error.
+    /// The reason, whether the call may have been applied, and the underlying errors.
     public var description: String {
         let reason =
             switch code {
@@ -71,6 +74,7 @@ public struct ResilienceError: ClassifiedError, CustomStringConvertible {
         text += isOutcomeUnknown ? "; the call may have been applied" : "; the call was not applied"
         if let retryAfter { text += "; retry after \(retryAfter)" }
         if let underlying { text += " (\(underlying))" }
+        if let earlierError { text += "; an earlier attempt failed: \(earlierError)" }
         return text
     }
 }

@@ -55,6 +55,7 @@ public struct Retry: ResiliencePolicy {
                     throw failure.isRetryable ? ambiguousError ?? error : error
                 }
                 call.report(.retrying(after: delay, error: error))
+                TimeLimit.noteRetry(after: error)
                 try await call.clock.sleep(for: delay)
                 call.attempt += 1
             }

@@ -11,6 +11,7 @@ final class TimeLimit: Sendable {
 
     /// An unstructured task inherits task-local values, but must not be bound by a finished call.
     private let hasEnded = Atomic(false)
+    private let retriedError = Mutex<(any Error)?>(nil)
 
     private init(
         clock: ResilienceClock,
@@ -38,6 +39,9 @@ final class TimeLimit: Sendable {
         current.flatMap { $0.remaining == .zero ? $0.code : nil }
     }
 
+    /// Keeps the reason for a retry, which the limit's error would otherwise hide.
+    static func noteRetry(after error: any Error) { current?.retriedError.withLock { $0 = error } }
+
     private var remaining: Duration { max(.zero, expiry - clock.now) }
 
     /// Runs an operation, and cancels it after `timeout` or at the inherited limit if that is earlier.
@@ -62,10 +66,12 @@ final class TimeLimit: Sendable {
             }
         } catch {
             guard limit.remaining == .zero else { throw error }
-            // An inner policy has already reported it.
-            if (error as? ResilienceError)?.code == code { throw error }
-            call.report(.failed(code))
-            throw ResilienceError(interruption: code, of: error)
+            // An inner policy may already have reported it.
+            let reported = (error as? ResilienceError).flatMap { $0.code == code ? $0 : nil }
+            if reported == nil { call.report(.failed(code)) }
+            var failure = reported ?? ResilienceError(interruption: code, of: error)
+            failure.earlierError = failure.earlierError ?? limit.retriedError.withLock { $0 }
+            throw failure
         }
     }
 }
