@@ -125,6 +125,23 @@ import Testing
         #expect(agrees && partitions.longestKeyBytes < 80)
     }
 
+    @Test(arguments: ["0 1 #", "# 0 1", "# 0 1 #", "# 0 1 x y #"])
+    func largeNeighboursDoNotMakeLabelsGrow(list: String) throws {
+        let large = String(repeating: "v", count: 1_100_000)
+        try partitions.run("rpush l " + list.replacing("#", with: large))
+        for number in 2..<600 {
+            let side = number.isMultiple(of: 2) ? "after" : "before"
+            try partitions.run("linsert l \(side) \(number - 2) \(number)")
+            try #require(partitions.writtenBytes < 1_000)
+            try partitions.run("lrem l 1 \(number - 2)")
+        }
+        let first = try #require(list.words.firstIndex(of: "0"))
+        let volatile = Store(kilobytes: 1_024)
+        try volatile.run("rpush l 598 599")
+        let kept = try partitions.run("lrange l \(first) \(first + 1)")
+        #expect(try kept == volatile.run("lrange l 0 1") && partitions.longestKeyBytes < 48)
+    }
+
     @Test(arguments: 1...5 as ClosedRange<UInt64>)
     func labelsFitBetweenAnyNeighbours(seed: UInt64) throws {
         var random = EvictionPolicy(.lru, seed: seed)

@@ -8,8 +8,11 @@ internal import MartletKeyspace
 final class StoredList: StoredCollection, ElementList {
     private typealias Label = ListLabels.Label
 
-    /// A unit relabels elements only while its writes stay within this size.
+    /// What one insertion may write again.
     private static let relabeledBytesMax = 1 << 20
+
+    /// A unit that has written this much relabels nothing, which leaves the rest of its limit to its commands.
+    private static let unitBytesMax = RowSet.unitBytesMax / 6
 
     /// The labels of the first and last element, if the unit has pushed them.
     private var ends: (first: Label?, last: Label?)
@@ -45,20 +48,19 @@ final class StoredList: StoredCollection, ElementList {
     ///
     /// Returns false if that would write too much.
     private func spreadLabels(around index: Int, shorterThan digitCount: Int) -> Bool {
-        var radius = 8
+        var (radius, window) = (8, index..<index)
         while rows.failure == nil {
-            let window = max(0, index - radius)..<min(count, index + radius)
-            let found = rows(at: window, in: .byRank)
-            let bytes = found.reduce(0) { $0 + 2 * $1.key.count + $1.valueByteCount }
-            guard rows.byteCountOfUnit + bytes <= Self.relabeledBytesMax else { break }
+            let wider = affordableWindow(around: index, radius: radius)
+            guard wider != window else { break }
+            window = wider
             let labels = ListLabels(
                 count: window.count,
                 after: label(at: window.lowerBound - 1),
                 before: label(at: window.upperBound),
-                gapMin: UInt128(16 * radius * radius)
+                gapMin: 4 * UInt128(window.count) * UInt128(window.count)
             )
             if labels.digitCount < digitCount {
-                let values = found.map(rows.value)
+                let values = self[window]
                 remove(window)
                 for (number, value) in values.enumerated() {
                     set(row: key(of: labels[number]), to: value, adding: 1)
@@ -68,6 +70,22 @@ final class StoredList: StoredCollection, ElementList {
             radius *= 2
         }
         return false
+    }
+
+    /// Each side ends before the element that exceeds its half of what may be relabeled.
+    private func affordableWindow(around index: Int, radius: Int) -> Range<Int> {
+        let bytesMax = min(Self.relabeledBytesMax, Self.unitBytesMax - rows.byteCountOfUnit)
+        func affordableCount(of side: [Row]) -> Int {
+            var left = bytesMax / 2
+            return side.prefix {
+                left -= 2 * $0.key.count + $0.valueByteCount
+                return left >= 0
+            }
+            .count
+        }
+        let before = rows(at: max(0, index - radius)..<index, in: .byRank)
+        let after = rows(at: index..<min(count, index + radius), in: .byRank)
+        return index - affordableCount(of: before.reversed())..<index + affordableCount(of: after)
     }
 
     /// Empty beyond the ends of the list.
