@@ -4,10 +4,12 @@ import base64
 import json
 import os
 import re
+import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -484,7 +486,8 @@ def test_keys(tenants, root, acme):
 
     idle = acme.get(f"{path}/changes", prefix="/d", after=first)
     assert idle == {"items": [], "revision": second + 1}
-    assert acme.get(f"{path}/changes", prefix="/d", after=idle["revision"], wait_ms=20) == idle
+    for wait in (0, 20):
+        assert acme.get(f"{path}/changes", prefix="/d", after=idle["revision"], wait_ms=wait) == idle
     with ThreadPoolExecutor() as pool:
         waiting = pool.submit(acme.get, f"{path}/changes", prefix="/d", after=idle["revision"], wait_ms=30000)
         acme.delete(f"{path}/key", key="/d")
@@ -536,10 +539,52 @@ def test_no_cursor_of_a_keyspace_continues_in_another(tenants, acme, name, later
     released = {route: cursor.partition(".")[0] for route, cursor in cursors.items()}
     assert statuses(path, cursors) == statuses(path, released) == {200}
     assert statuses("keyspaces/default", cursors) == {409}
+    of_another_cluster = {
+        route: re.sub("[0-9a-f]{32}/", "0" * 32 + "/", text) for route, text in cursors.items()
+    }
+    assert statuses(path, of_another_cluster) == {409}
     acme.delete(path)
     create(later_writes)
     assert statuses(path, cursors) == {409}
     acme.delete(path)
+
+
+@pytest.mark.long
+def test_a_page_names_its_own_keyspace_although_the_node_stalls(make_cluster):
+    cluster = make_cluster(3, flags=["--admin-api", "anonymous"])
+    writer, _, reader = (AdminAPI(f"http://{node.http}") for node in cluster.nodes)
+    stalled, done, ids = cluster.nodes[2], threading.Event(), {}
+
+    def read():
+        seen = set()
+        while not done.is_set():
+            with suppress(APIError):
+                page = reader.get("keyspaces/r/keys", limit=1)
+                if cursor := page.get("next_cursor"):
+                    seen.add((values(page["items"])[0], page.get("keyspace_id"), cursor.partition(".")[2]))
+        return seen
+
+    def replace(generation):
+        writer.status("DELETE", "keyspaces/r")
+        writer.post("keyspaces", {"name": "r"})
+        for key in "ab":
+            writer.put("keyspaces/r/key", {"value": {"data": generation}}, key=key)
+        return writer.get("keyspaces/r/keys").get("keyspace_id")
+
+    with ThreadPoolExecutor(3) as pool:
+        readers = [pool.submit(read) for _ in range(3)]
+        try:
+            for generation in map(str, range(20)):
+                stalled.process.freeze()
+                try:
+                    ids[generation] = wait_until(partial(replace, generation), "a keyspace", ignore=APIError)
+                finally:
+                    stalled.process.send_signal(signal.SIGCONT)
+                wait_until(lambda: reader.get("keyspaces/r/keys")["items"], "the node", ignore=APIError)
+        finally:
+            done.set()
+    seen = set().union(*(each.result() for each in readers))
+    assert seen and seen <= {(generation, id, id) for generation, id in ids.items()}
 
 
 @pytest.mark.long

@@ -209,7 +209,15 @@ struct KeyBrowser: Sendable {
     }
 
     func changes(after revision: Int64, prefix: ByteSlice, wait: Duration) async throws -> Changes {
-        try await withThrowingTaskGroup(of: Changes?.self) { tasks in
+        if wait == .zero {
+            // A watch that starts in the future gets no answer to its progress request.
+            let scope = KeyScope(prefix, isPrefix: true)
+            let count = RangeRequest(key: scope.start, rangeEnd: scope.end, countOnly: true)
+            if let current = try await client.call(count).header?.revision, current <= revision {
+                return Changes(revision: revision)
+            }
+        }
+        return try await withThrowingTaskGroup(of: Changes?.self) { tasks in
             tasks.addTask { try await watch(after: revision, prefix: prefix, waits: wait > .zero) }
             tasks.addTask {
                 // Even a request that does not wait needs time to go through the history.

@@ -43,7 +43,7 @@ enum KeyRoutes {
         }
         let deleted = ["prefix", "encoding", "limit", "cursor"]
         table.add(.get, "keyspaces/{name}/deleted", query: deleted) { request, caller in
-            let found = try await page(request, caller) { keys, from in
+            let found = try await page(request, caller) { keys, from, _ in
                 try await keys.deleted(
                     prefix: request.bytes("prefix"),
                     from: from,
@@ -54,7 +54,7 @@ enum KeyRoutes {
         }
         let history = key + ["limit", "cursor"]
         table.add(.get, "keyspaces/{name}/history", query: history) { request, caller in
-            let found = try await page(request, caller) { keys, from in
+            let found = try await page(request, caller) { keys, from, _ in
                 try await keys.history(of: request.key, from: from, limit: request.limit)
             }
             return try .json(found)
@@ -93,27 +93,27 @@ enum KeyRoutes {
     private static func page<Page: KeyspacePage>(
         _ request: APIRequest,
         _ caller: Caller,
-        _ read: (KeyBrowser, _ position: ByteSlice?) async throws -> Page
+        _ read: (KeyBrowser, _ position: ByteSlice?, _ id: String?) async throws -> Page
     ) async throws -> Page {
         let keys = try await browser(request, caller)
         let identity = KeyspaceIdentity(name: try request.path(), caller: caller)
-        return try await identity.page(at: request["cursor"]) { try await read(keys, $0) }
+        return try await identity.page(at: request["cursor"]) { try await read(keys, $0, $1) }
     }
 
     private static func list(
         _ request: APIRequest,
         _ caller: Caller
     ) async throws -> KeyBrowser.List {
-        var list = try await page(request, caller) { keys, from in
-            try await keys.list(
+        try await page(request, caller) { keys, from, id in
+            var list = try await keys.list(
                 prefix: request.bytes("prefix"),
                 delimiter: TextSearch(request["delimiter"] ?? "", ignoresCase: false),
                 from: from,
                 limit: request.limit
             )
+            list.keyspaceId = id
+            return list
         }
-        list.keyspaceId = KeyspaceIdentity(name: try request.path(), caller: caller).publishedID
-        return list
     }
 
     private static func changes(
