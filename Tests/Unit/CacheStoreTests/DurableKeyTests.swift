@@ -142,6 +142,18 @@ import Testing
         #expect(try kept == volatile.run("lrange l 0 1") && partitions.longestKeyBytes < 48)
     }
 
+    @Test func labelsStayShortLateInALargeUnit() throws {
+        var unit = [["rpush", "l", "0", "1", String(repeating: "v", count: 5 << 20)]]
+        for number in 2..<600 {
+            let side = number.isMultiple(of: 2) ? "after" : "before"
+            unit += ["linsert l \(side) \(number - 2) \(number)", "lrem l 1 \(number - 2)"].map(
+                \.words
+            )
+        }
+        _ = try partitions.execute(partitions.batch(unit))
+        #expect(partitions.writtenBytes > 5 << 20 && partitions.longestKeyBytes < 48)
+    }
+
     @Test(arguments: 1...5 as ClosedRange<UInt64>)
     func labelsFitBetweenAnyNeighbours(seed: UInt64) throws {
         var random = EvictionPolicy(.lru, seed: seed)

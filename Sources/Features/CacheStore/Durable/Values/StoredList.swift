@@ -11,8 +11,9 @@ final class StoredList: StoredCollection, ElementList {
     /// What one insertion may write again.
     private static let relabeledBytesMax = 1 << 20
 
-    /// A unit that has written this much relabels nothing, which leaves the rest of its limit to its commands.
-    private static let unitBytesMax = RowSet.unitBytesMax / 6
+    /// A unit that has written this much relabels less, to leave the rest of its limit to its commands.
+    private static let largeUnitBytes = RowSet.unitBytesMax / 6
+    private static let relabeledBytesInLargeUnitMax = 16 << 10
 
     /// The labels of the first and last element, if the unit has pushed them.
     private var ends: (first: Label?, last: Label?)
@@ -74,7 +75,8 @@ final class StoredList: StoredCollection, ElementList {
 
     /// Each side ends before the element that exceeds its half of what may be relabeled.
     private func affordableWindow(around index: Int, radius: Int) -> Range<Int> {
-        let bytesMax = min(Self.relabeledBytesMax, Self.unitBytesMax - rows.byteCountOfUnit)
+        let isLarge = rows.byteCountOfUnit >= Self.largeUnitBytes
+        let bytesMax = isLarge ? Self.relabeledBytesInLargeUnitMax : Self.relabeledBytesMax
         func affordableCount(of side: [Row]) -> Int {
             var left = bytesMax / 2
             return side.prefix {
