@@ -549,6 +549,14 @@ def test_no_cursor_of_a_keyspace_continues_in_another(tenants, acme, name, later
     acme.delete(path)
 
 
+def test_a_short_wait_for_changes_is_denied_too(tenants, acme, name):
+    stranger = AdminAPI.of(tenants.certificate(f"acme/{name}"))
+    acme.post("keyspaces", {"name": name})
+    path = f"keyspaces/{name}/changes"
+    assert {stranger.status("GET", path, after=1, wait_ms=1) for _ in range(100)} == {403}
+    acme.delete(f"keyspaces/{name}")
+
+
 @pytest.mark.long
 def test_a_page_names_its_own_keyspace_although_the_node_stalls(make_cluster):
     cluster = make_cluster(3, flags=["--admin-api", "anonymous"])
@@ -602,6 +610,7 @@ def test_older_nodes_get_no_keyspace_id_from_a_client(make_cluster):
         return "keyspace_id" in page, "." in page["next_cursor"]
 
     assert ids() == (False, False)
+    assert api.status("GET", "keyspaces/default/keys", cursor="Yg.foreign") == 409
     cluster.cli("cluster", "upgrade", "finalize")
     wait_until(lambda: ids() == (True, True), "the keyspace's ID")
 

@@ -209,14 +209,11 @@ struct KeyBrowser: Sendable {
     }
 
     func changes(after revision: Int64, prefix: ByteSlice, wait: Duration) async throws -> Changes {
-        if wait == .zero {
-            // A watch that starts in the future gets no answer to its progress request.
-            let scope = KeyScope(prefix, isPrefix: true)
-            let count = RangeRequest(key: scope.start, rangeEnd: scope.end, countOnly: true)
-            if let current = try await client.call(count).header?.revision, current <= revision {
-                return Changes(revision: revision)
-            }
-        }
+        // This read authorizes the caller, whose wait may end before the watch is denied.
+        let count = RangeRequest(key: KeyScope(prefix, isPrefix: true).start, countOnly: true)
+        let current = try await client.call(count).header?.revision ?? .max
+        // A watch that starts in the future gets no answer to its progress request.
+        guard wait > .zero || revision < current else { return Changes(revision: revision) }
         return try await withThrowingTaskGroup(of: Changes?.self) { tasks in
             tasks.addTask { try await watch(after: revision, prefix: prefix, waits: wait > .zero) }
             tasks.addTask {

@@ -44,9 +44,9 @@ struct KeyspaceIdentity {
             let before = id(in: metadata)
             var page = try await read(position, before)
             metadata = try await caller.refreshed().metadata
-            guard Self.hasIDs(metadata) else { return page }
             let after = id(in: metadata)
             guard parts.count == 1 || parts[1] == after else { throw Self.foreignCursor }
+            guard Self.hasIDs(metadata) else { return page }
             guard let after, after == before else { continue }
             page.nextCursor?.append("\(Self.separator)\(after)")
             return page
