@@ -229,3 +229,14 @@ def test_a_run_survives_the_leader_and_cleans_up_after_a_signal(make_cluster, tm
     assert not cluster.etcd().prefix(b"bench/")
     cluster.wait_for_brokers()
     wait_until(lambda: not topics_and_groups(cluster, "bench-"), "the clean-up", ignore=KafkaException)
+
+
+def test_a_signal_during_the_setup_gives_no_result(tenants, tmp_path):
+    workload = write(tmp_path, "operations: {put: 1}\nkeys: {count: 1_000_000}")
+    flags = tenants.admin.connection_flags("etcd")
+    etcd = tenants.admin.etcd()
+    with Process([MARTLET, "bench", "run", workload, *flags], tmp_path / "log") as process:
+        wait_until(lambda: etcd.prefix(b"bench/", limit=1), "the first keys")
+        assert process.stop(signal.SIGINT, timeout=120) == 130, process.log
+        assert "there is no result" in process.log
+    assert not etcd.prefix(b"bench/")

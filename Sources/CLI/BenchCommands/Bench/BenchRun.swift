@@ -73,6 +73,10 @@ struct BenchRun: AsyncParsableCommand {
             await meter.close()
         } catch {
             await meter.close()
+            if error is CancellationError {
+                Output.note("interrupted before the measurement began, so there is no result")
+                throw ExitCode(130)
+            }
             if let error = error as? ClientError, let keys { throw await keys.explain(error) }
             guard let error = error as? KafkaClientError, let kafka else { throw error }
             throw await KafkaOptions.explain(error, kafka)

@@ -35,7 +35,7 @@ public struct WorkloadRun: Sendable {
 
     /// Ends the measurement early.
     ///
-    /// The run still reports and cleans up.
+    /// The run still cleans up, and reports unless it was still being set up.
     public let stop = StopFlag()
 
     /// A random ID follows `prefix`, so that runs never share data.
@@ -58,8 +58,9 @@ public struct WorkloadRun: Sendable {
 
     /// Runs the workload.
     ///
-    /// - Throws: `ClientError` or `KafkaClientError` if the run cannot be set up. Failures during the
-    ///   measurement are counted in the report instead.
+    /// - Throws: `ClientError` or `KafkaClientError` if the run cannot be set up, and
+    ///   `CancellationError` if it is stopped meanwhile. Failures during the measurement are counted in
+    ///   the report instead.
     public func run(_ observer: some WorkloadObserver) async throws -> WorkloadReport {
         observer.step("connecting")
         let etcd = workload.usesKeys ? await target.etcd?.preferringReachable() : nil
@@ -156,7 +157,7 @@ public struct WorkloadRun: Sendable {
                 }
                 for await case let error? in joins.prefix(members.count) { throw error }
             }
-            return await measure(keys, topics, observer)
+            return try await measure(keys, topics, observer)
         }
     }
 
@@ -164,7 +165,7 @@ public struct WorkloadRun: Sendable {
         _ keys: KeyTraffic?,
         _ topics: TopicTraffic?,
         _ observer: some WorkloadObserver
-    ) async -> WorkloadReport {
+    ) async throws(CancellationError) -> WorkloadReport {
         let driver = RequestDriver(
             workload: workload,
             recorder: recorder,
@@ -180,6 +181,7 @@ public struct WorkloadRun: Sendable {
         var report = WorkloadReport()
         let sizeBefore = await keys?.keyspaceBytes()
         await observer.willMeasure()
+        guard !stop.isSet else { throw CancellationError() }
         observer.step("running the workload")
         let start = recorder.now
         report.unsent = await driver.run()
