@@ -611,7 +611,7 @@ def test_older_nodes_get_no_keyspace_id_from_a_client(make_cluster):
 
     assert ids() == (False, False)
     assert api.status("GET", "keyspaces/default/keys", cursor="Yg.foreign") == 409
-    cluster.cli("cluster", "upgrade", "finalize")
+    wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
     wait_until(lambda: ids() == (True, True), "the keyspace's ID")
 
 

@@ -98,5 +98,5 @@ def test_seven_voters_tolerate_three_failures(make_cluster):
 def test_the_setting_needs_every_node_at_level_14(make_cluster):
     cluster = stored_cluster(make_cluster, THIRD, flags=["--hold-feature-level"]).start()
     assert "too old" in cluster.cli("cluster", "config", "set", "control.voters=7", check=False).stderr
-    cluster.cli("cluster", "upgrade", "finalize")
+    wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
     set_voters(cluster, 7)
