@@ -75,7 +75,7 @@ struct BenchRun: AsyncParsableCommand {
             await meter.close()
             if error is CancellationError {
                 Output.note("interrupted before the measurement began, so there is no result")
-                throw ExitCode(130)
+                throw ExitCode.interrupted
             }
             if let error = error as? ClientError, let keys { throw await keys.explain(error) }
             guard let error = error as? KafkaClientError, let kafka else { throw error }

@@ -33,6 +33,9 @@ extension ExitCode {
     package static let denied = ExitCode(77)
     package static let timedOut = ExitCode(124)
 
+    /// The exit code of a shell's command that Ctrl-C has ended.
+    package static let interrupted = ExitCode(130)
+
     /// The reader of standard output has gone; a shell reports the same for SIGPIPE.
     static let brokenPipe = ExitCode(141)
 }

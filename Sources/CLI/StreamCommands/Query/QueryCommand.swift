@@ -22,9 +22,6 @@ struct QueryCommand: AsyncParsableCommand {
             """
     )
 
-    /// The exit code of a shell's command that Ctrl-C has ended.
-    private static let interrupted = ExitCode(130)
-
     @Argument(help: "One SELECT statement, or - to read it from standard input.")
     var sql: String
 
@@ -56,7 +53,7 @@ struct QueryCommand: AsyncParsableCommand {
         do {
             report(try await task.value, after: .now - start)
         } catch is CancellationError {
-            throw Self.interrupted
+            throw ExitCode.interrupted
         } catch let error as QueryError {
             throw Self.explain(error)
         }
