@@ -38,7 +38,7 @@ struct KeyView: Encodable, Sendable {
 
 /// Reads pages of a keyspace's keys, of one key's versions, and of changes.
 struct KeyBrowser: Sendable {
-    struct List: Encodable, KeyspacePage {
+    struct List: KeyspacePage {
         var items: [KeyView] = []
         var prefixes: [BytesField] = []
         let total: Int64
@@ -47,7 +47,7 @@ struct KeyBrowser: Sendable {
         var nextCursor: String?
     }
 
-    struct History: Encodable, KeyspacePage {
+    struct History: KeyspacePage {
         var items: [KeyView] = []
         var compacted = false
         var nextCursor: String?

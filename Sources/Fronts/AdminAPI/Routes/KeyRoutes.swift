@@ -17,9 +17,15 @@ enum KeyRoutes {
 
     static func add(to table: inout RouteTable) {
         let key = ["key", "encoding"]
-        let listing = ["prefix", "delimiter", "encoding", "limit", "cursor"]
-        table.add(.get, "keyspaces/{name}/keys", query: listing) { request, caller in
-            try .json(await list(request, caller))
+        addPaged(&table, "keys", ["prefix", "delimiter", "encoding"]) { request, keys, from, id in
+            var list = try await keys.list(
+                prefix: request.bytes("prefix"),
+                delimiter: TextSearch(request["delimiter"] ?? "", ignoresCase: false),
+                from: from,
+                limit: request.limit
+            )
+            list.keyspaceId = id
+            return list
         }
         add(&table, .get, "key", key + ["revision"]) { request, keys in
             let revision = try request.integer("revision", in: 1...APILimits.integerMax) ?? 0
@@ -41,23 +47,15 @@ enum KeyRoutes {
         add(&table, .post, "revert", []) { request, keys in
             try await KeyRevertRoute.respond(to: request, keys.client.history)
         }
-        let deleted = ["prefix", "encoding", "limit", "cursor"]
-        table.add(.get, "keyspaces/{name}/deleted", query: deleted) { request, caller in
-            let found = try await page(request, caller) { keys, from, _ in
-                try await keys.deleted(
-                    prefix: request.bytes("prefix"),
-                    from: from,
-                    limit: request.limit
-                )
-            }
-            return try .json(found)
+        addPaged(&table, "deleted", ["prefix", "encoding"]) { request, keys, from, _ in
+            try await keys.deleted(
+                prefix: request.bytes("prefix"),
+                from: from,
+                limit: request.limit
+            )
         }
-        let history = key + ["limit", "cursor"]
-        table.add(.get, "keyspaces/{name}/history", query: history) { request, caller in
-            let found = try await page(request, caller) { keys, from, _ in
-                try await keys.history(of: request.key, from: from, limit: request.limit)
-            }
-            return try .json(found)
+        addPaged(&table, "history", key) { request, keys, from, _ in
+            try await keys.history(of: request.key, from: from, limit: request.limit)
         }
         let feed = ["after", "keyspace_id", "prefix", "encoding", "wait_ms"]
         table.add(.get, "keyspaces/{name}/changes", query: feed) { request, caller in
@@ -80,6 +78,26 @@ enum KeyRoutes {
         }
     }
 
+    /// Adds a list whose cursors are bound to the keyspace.
+    private static func addPaged<Page: KeyspacePage>(
+        _ table: inout RouteTable,
+        _ path: String,
+        _ query: [String],
+        _ read:
+            @escaping @Sendable (APIRequest, KeyBrowser, _ position: ByteSlice?, _ id: String?)
+            async throws -> Page
+    ) {
+        let query = query + ["limit", "cursor"]
+        table.add(.get, "keyspaces/{name}/" + path, query: query) { request, caller in
+            let keys = try await browser(request, caller)
+            let identity = KeyspaceIdentity(name: try request.path(), caller: caller)
+            let page = try await identity.page(at: request["cursor"]) {
+                try await read(request, keys, $0, $1)
+            }
+            return try .json(page)
+        }
+    }
+
     private static func browser(_ request: APIRequest, _ caller: Caller) async throws -> KeyBrowser
     {
         let name = try request.path()
@@ -88,32 +106,6 @@ enum KeyRoutes {
             throw APIError(.notFound, "your tenant has no keyspace '\(name)'")
         }
         return try await KeyBrowser(client: caller.client.keyspace(name))
-    }
-
-    private static func page<Page: KeyspacePage>(
-        _ request: APIRequest,
-        _ caller: Caller,
-        _ read: (KeyBrowser, _ position: ByteSlice?, _ id: String?) async throws -> Page
-    ) async throws -> Page {
-        let keys = try await browser(request, caller)
-        let identity = KeyspaceIdentity(name: try request.path(), caller: caller)
-        return try await identity.page(at: request["cursor"]) { try await read(keys, $0, $1) }
-    }
-
-    private static func list(
-        _ request: APIRequest,
-        _ caller: Caller
-    ) async throws -> KeyBrowser.List {
-        try await page(request, caller) { keys, from, id in
-            var list = try await keys.list(
-                prefix: request.bytes("prefix"),
-                delimiter: TextSearch(request["delimiter"] ?? "", ignoresCase: false),
-                from: from,
-                limit: request.limit
-            )
-            list.keyspaceId = id
-            return list
-        }
     }
 
     private static func changes(
