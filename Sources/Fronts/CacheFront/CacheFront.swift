@@ -274,7 +274,7 @@ extension CacheNode {
         page.write(.cacheMemoryLimit, UInt64(settings.memoryBytes))
         page.write(.cachePartitions, UInt64(partitions))
         page.write(.cacheUnflushed, UInt64(unflushedCount))
-        page.write(.cacheLostWrites, counters.lostWrites)
+        page.write(.cacheLostWrites, lostWriteCount)
     }
 }
 

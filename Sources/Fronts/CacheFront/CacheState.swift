@@ -65,7 +65,6 @@ final class CacheState {
     struct Counters {
         var invalidated: UInt64 = 0
         var moved: UInt64 = 0
-        var lostWrites: UInt64 = 0
     }
 
     let store: Store
@@ -73,6 +72,7 @@ final class CacheState {
     var leases: PartitionLeases
     var locks = LockTable()
     var counters = Counters()
+    var lostWrites = LostWrites()
 
     var stage = Stage.running
 
@@ -97,6 +97,7 @@ final class CacheState {
 
     func renewLease(readStartedAt start: Moment) {
         leases.renew(readStartedAt: start.instant)
+        lostWrites.noteRenewal(readStartedAt: start.instant)
         leaseEndMilliseconds =
             start.milliseconds + Int64(PartitionLeases.leaseNanoseconds / 1_000_000)
     }

@@ -10,6 +10,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from functools import partial
 
 import pytest
 import redis
@@ -24,6 +25,8 @@ from harness.cache import (
     cache_cli,
     client,
     connect,
+    counted_losses,
+    expect_losses,
     set_each,
     settle,
     valkey,
@@ -182,15 +185,20 @@ def test_a_stall_that_suspends_the_majority_loses_no_keys(tenants):
     settle(tenants)
 
 
+def with_inbound_link(cluster, node, link):
+    """Start a cluster in which a node's peers reach it through a link."""
+    proxy = f"{cluster.host}:{link.forward(node.ports['peer'])}"
+    node.flags += ["--peer-advertised", proxy]
+    for each in cluster.nodes:
+        each.membership = [word.replace(node.peer, proxy) for word in each.membership]
+    return with_cache(cluster)
+
+
 def test_a_node_that_sends_but_receives_nothing_loses_its_partitions(make_cluster):
     cluster = make_cluster(3, secured=True, start=False)
     first, _, deaf = cluster.nodes
     with Link(round_trip=0) as inbound:
-        proxy = f"{cluster.host}:{inbound.forward(deaf.ports['peer'])}"
-        deaf.flags += ["--peer-advertised", proxy]
-        for node in cluster.nodes:
-            node.membership = [word.replace(deaf.peer, proxy) for word in node.membership]
-        tenants = with_cache(cluster)
+        tenants = with_inbound_link(cluster, deaf, inbound)
         cache, keys = client(tenants.root, first), [f"key{number}" for number in range(60)]
         cache.mset(dict.fromkeys(keys, "old"))
 
@@ -202,6 +210,29 @@ def test_a_node_that_sends_but_receives_nothing_loses_its_partitions(make_cluste
         inbound.restore()
         settle(tenants)
         assert set(client(tenants.root, deaf).mget(keys)) == {b"new", None}
+
+
+def test_lost_writes_are_counted_if_their_keys_change_before_the_node_learns_of_its_removal(make_cluster):
+    cluster = make_cluster(3, secured=True, start=False)
+    first, second, deaf = cluster.nodes
+    with Link(round_trip=0) as inbound:
+        tenants = with_inbound_link(cluster, deaf, inbound)
+        cache_cli(tenants.root, "prefix", "set", "back:", "--mode", "write-back", "--delay", "1m")
+        # If the frozen node led the control group, the metadata arrives an election after the keys.
+        for attempt, (leader, other) in enumerate([(first, second), (second, first)] * 2):
+            cache, earlier = client(tenants.root, leader), counted_losses(cluster)
+            keys = [f"back:{attempt}:{number}" for number in range(60)]
+            set_each(cache, keys, "acknowledged")
+            inbound.stall()
+            lost = wait_until(partial(cache.mget, keys), "a takeover", ignore=UNAVAILABLE).count(None)
+            assert lost > 0
+            wait_until(partial(cache.mset, dict.fromkeys(keys, "new")), "a write", ignore=UNAVAILABLE)
+            tenants.root.cli("cluster", "transfer-leader", leader.name, node=leader)
+            with frozen(other):
+                inbound.restore()
+                wait_until(lambda: deaf.metric("martlet_cache_unflushed_keys") == 0, "the writes to go")
+            expect_losses(cluster, earlier + lost)
+            settle(tenants)
 
 
 def test_a_keyspace_that_goes_away(tenants):

@@ -255,5 +255,5 @@ extension CacheNode {
     public var unflushedCount: Int { backings.reduce(0) { $0 + $1.unflushedCount } }
 
     /// The acknowledged writes of write-back prefixes that this node has given up since it started.
-    public var lostWriteCount: UInt64 { state.withLock { $0.counters.lostWrites } }
+    public var lostWriteCount: UInt64 { state.withLock { $0.lostWrites.count } }
 }

@@ -76,8 +76,8 @@ actor BackingWorker {
         }
         for task in background { task.cancel() }
         for task in background { await task.value }
-        let lostCount = UInt64(buffer.writes.count)
-        node.state.withLock { $0.counters.lostWrites += lostCount }
+        let lostCount = buffer.writes.count
+        node.state.withLock { $0.lostWrites.add(lostCount) }
     }
 
     func drain() async -> Bool {
@@ -289,7 +289,7 @@ actor BackingWorker {
         let superseded = keys.filter { key in
             buffer.writes[key].map { $0.base.modRevision != readings[key]?.modRevision } ?? false
         }
-        for key in superseded { buffer.remove(key) }
+        for key in superseded { discardSuperseded(key) }
         drop(superseded)
         return readings
     }
@@ -433,6 +433,8 @@ extension BackingWorker {
     }
 
     private func flush(among wanted: Set<ByteSlice>, _ calls: KeyspaceCalls) async throws {
+        // A group that keeps failing must not keep the orphans of the later ones.
+        try discardOrphans(among: wanted)
         let groups = buffer.groups(of: wanted, operationsMax: operationsMax, bytesMax: bytesMax)
         let deletions =
             isKeyspaceFull ? groups.map { $0.filter { buffer.writes[$0]?.value == nil } } : []
@@ -469,8 +471,18 @@ extension BackingWorker {
         return true
     }
 
+    /// Gives up the write of a key that has changed in the keyspace.
+    private func discardSuperseded(_ key: ByteSlice) {
+        guard let write = buffer.remove(key) else { return }
+        let (partition, tenure, now) = (write.partition, write.tenure, node.now())
+        node.state.withLock { state in
+            let permission = state.flushPermission(for: partition, since: tenure, at: now)
+            state.lostWrites.noteSuperseded(in: partition, permission: permission, at: now.instant)
+        }
+    }
+
     /// Gives up the writes whose partitions another node may have served; throws if that is not known now.
-    private func discardOrphans(among keys: [ByteSlice]) throws(ClientError) {
+    private func discardOrphans(among keys: some Sequence<ByteSlice>) throws(ClientError) {
         let now = node.now()
         for key in keys {
             guard let write = buffer.writes[key] else { continue }
@@ -482,7 +494,7 @@ extension BackingWorker {
             case .postponed: throw .unreachable("the node has no lease")
             case .denied:
                 buffer.remove(key)
-                node.state.withLock { $0.counters.lostWrites += 1 }
+                node.state.withLock { $0.lostWrites.add(1) }
             }
         }
     }
@@ -542,7 +554,7 @@ extension BackingWorker {
             guard let write = buffer.writes[change.key], change.modRevision > write.base.revision
             else { continue }
             let isExpiry = event.type == .delete && write.hasExpiredBase(at: now)
-            if !isExpiry { buffer.remove(change.key) }
+            if !isExpiry { discardSuperseded(change.key) }
         }
         let count = UInt64(drop(stale))
         if count > 0 { node.state.withLock { $0.counters.invalidated += count } }

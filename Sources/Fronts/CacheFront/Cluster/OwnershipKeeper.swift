@@ -92,6 +92,7 @@ final class OwnershipKeeper {
             let lost = state.leases.follow(latest, at: now)
             for partition in lost {
                 state.counters.moved += UInt64(state.store.drop(partition: partition))
+                state.lostWrites.noteTenureEnded(of: partition)
             }
             return lost
         }

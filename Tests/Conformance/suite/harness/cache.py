@@ -86,6 +86,16 @@ def set_each(cache, keys, value):
     assert all(pipeline.execute())
 
 
+def counted_losses(cluster):
+    """The acknowledged write-back writes that the running nodes report as lost."""
+    return sum(node.metric("martlet_cache_lost_writes_total") for node in cluster.running)
+
+
+def expect_losses(cluster, count):
+    """Wait until the running nodes report at least `count` lost writes."""
+    wait_until(lambda: counted_losses(cluster) >= count, f"{count} lost writes to be counted")
+
+
 def valkey_cli(account, *words, node=None, **options):
     flags = ["--tls", "--cacert", account.ca.cert, "--user", account.login]
     address = ["-h", account.cluster.host, "-p", account.port("resp", node)]
