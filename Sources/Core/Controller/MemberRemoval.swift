@@ -50,13 +50,19 @@ extension MetadataImage {
     /// that it is the only missing replica of each of its groups and they keep a majority.
     public func canFinishRemoval(of member: LeavingMember, down: [NodeID]) -> Bool {
         let remaining = controlVoters.filter { $0 != member.id }
-        guard hasMajority(remaining, down: down) else { return false }
+        guard hasMajority(remaining, down: down), !awaitsCacheHandover(by: member.id, down: down)
+        else { return false }
         return placedGroups(on: member.id).allSatisfy { group in
             let isAvailable = hasMajority(group, down: down)
             guard down.contains(member.id) else { return member.isForced && !isAvailable }
             return isAvailable
                 && group.holders.allSatisfy { $0 == member.id || isUp($0, down: down) }
         }
+    }
+
+    /// Whether a live member has yet to flush its delayed writes and leave the cache; older ones do not.
+    fileprivate func awaitsCacheHandover(by node: NodeID, down: [NodeID]) -> Bool {
+        level ?? .first >= .scale && cache.members.contains(node) && !down.contains(node)
     }
 
     private func hasMajority(_ nodes: [NodeID], down: [NodeID]) -> Bool {
@@ -94,9 +100,9 @@ extension Controller {
         }
         image.leavingMembers.put(member, by: \.id)
         image.moveReplicas(off: id, down: down)
-        if image.placedGroups(on: id).isEmpty || member.isForced && down.contains(id) {
-            image.remove(id)
-        }
+        let holdsNothing =
+            image.placedGroups(on: id).isEmpty && !image.awaitsCacheHandover(by: id, down: down)
+        if holdsNothing || member.isForced && down.contains(id) { image.remove(id) }
         return .members
     }
 

@@ -70,7 +70,7 @@ public final class CacheFront: ProtocolFront {
                 router.send(to: ShardID(Int(shard) % router.shardCount)) {
                     $0.links.receive(message, on: id, of: shard, from: peer, for: $0)
                 }
-            case .releaseWanted, .released, .leaseLost:
+            case .releaseWanted, .released, .leaseLost, .flushWanted, .flushed:
                 router.send(to: .home) { $0.keeper?.receive(note, from: peer) }
             }
         }

@@ -126,6 +126,19 @@ public final class CacheNode: Sendable {
     /// Ends all work on keyspaces; what has not been flushed by now is lost.
     public func stop() async {
         for follower in rules.withLock({ $0.stop() }) { await follower.stop() }
+        state.withLock { $0.lostWrites.noteStop() }
+    }
+
+    /// Begins or prolongs an `EarlyFlush`, and returns whether it has written all that it can.
+    func flushEarly() -> Bool {
+        let now = now().instant
+        let progress = state.withLock { $0.earlyFlush.request(at: now) }
+        guard progress == .begun else { return progress == .finished }
+        Runtime.task {
+            await Backing.drain(backings)
+            state.withLock { $0.earlyFlush.finish() }
+        }
+        return false
     }
 
     var views: ViewCache<PrefixView>? { rules.withLock { $0.views } }

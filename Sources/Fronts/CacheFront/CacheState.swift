@@ -73,6 +73,7 @@ final class CacheState {
     var locks = LockTable()
     var counters = Counters()
     var lostWrites = LostWrites()
+    var earlyFlush = EarlyFlush()
 
     var stage = Stage.running
 

@@ -191,6 +191,11 @@ public final class Node: Sendable {
     /// if acknowledged writes of the cache could not be flushed.
     public func stop(handsOver: Bool) async -> Bool {
         let lostEarlier = host.services.cache.lostWriteCount
+        if lostEarlier > 0 {
+            // Neither a scrape nor the health check may have seen them yet.
+            let message = "write-back keys were lost while the node ran"
+            log.tell(LogRecord(.warn, message, [LogRecord.Field("keys", .number(lostEarlier))]))
+        }
         await Listeners.close(listeners)
         await host.drain(transfersLeadership: handsOver)
         await host.stop(freesShards: false)

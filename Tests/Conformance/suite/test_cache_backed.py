@@ -1,4 +1,4 @@
-"""Backed prefixes share a keyspace with etcd clients: its room, leases and listings, and stopping."""
+"""Backed prefixes share a keyspace with etcd clients: its room, leases and listings."""
 
 import itertools
 import json
@@ -11,7 +11,7 @@ import redis
 
 from harness import wait_until
 from harness.admin import AdminAPI
-from harness.cache import UNAVAILABLE, add_listeners, connect, counted_losses, expect_losses, set_each
+from harness.cache import UNAVAILABLE, add_listeners, connect, set_each
 
 
 def start(make, size, limit=("--quota-backend-bytes", str(2 << 20))):
@@ -235,65 +235,3 @@ def test_unused_leases_are_revoked_while_others_attach_keys(cluster):
         return leases() == 1 and not etcd.prefix(b"__martlet_cache_fence/")
 
     wait_until(is_clean, "the last sweep", interval=0.2)
-
-
-@pytest.mark.long
-def test_a_stop_flushes_or_fails(make_cluster):
-    cluster = start(make_cluster, 3)
-    first, second, last = cluster.nodes
-    back(cluster, "views:", "write-back", delay_ms=60_000)
-    keys = [f"views:{number}" for number in range(60)]
-    assert first.stop() == 0
-    settle(cluster)
-    set_each(caches(cluster)[0], keys, 1)
-    # On a slow machine, the majority may be gone before the last node has flushed.
-    is_clean = (second.stop(), last.stop()) == (0, 0)
-
-    second.start(wait=False)
-    last.start()
-    settle(cluster)
-    cache = caches(cluster)[0]
-    values = wait_until(lambda: cache.mget(keys), ignore=UNAVAILABLE)
-    assert not is_clean or values == [b"1"] * len(keys)
-    set_each(cache, keys, 2)
-    second.kill()
-    assert last.stop() == 1 and "write-back keys are lost" in last.log
-
-
-@pytest.mark.long
-def test_writes_that_a_full_keyspace_kept_from_a_new_owner_are_counted(make_cluster):
-    cluster = start(make_cluster, 3)
-    cluster.cli("keyspace", "create", "full")
-    back(cluster, "views:", "write-back", "full", delay_ms=60_000)
-    joining = cluster.nodes[2]
-    joining.stop()
-    settle(cluster)
-    # Each node's writes need several commits.
-    cache, keys = caches(cluster)[0], [f"views:{number}" for number in range(1500)]
-    set_each(cache, keys, "acknowledged")
-    etcd = cluster.etcd(keyspace="full")
-    with pytest.raises(Exception, match="space exceeded"):
-        for _ in range(30):
-            etcd.put(b"filler", b"x" * 100_000)
-
-    def values():
-        return wait_until(lambda: cache.mget(keys), ignore=UNAVAILABLE)
-
-    joining.start()
-    settle(cluster)
-    remaining = values()
-    assert None in remaining
-    expect_losses(cluster, remaining.count(None))
-    # The partitions return to their former owners, but the lost writes do not.
-    joining.stop()
-    settle(cluster)
-    assert values() == remaining
-
-
-def test_a_write_that_an_etcd_client_supersedes_is_not_counted_as_lost(cluster):
-    back(cluster, "mine:", "write-back", delay_ms=60_000)
-    cache, earlier = caches(cluster)[0], counted_losses(cluster)
-    cache.set("mine:key", "delayed")
-    cluster.etcd().put(b"mine:key", b"newer")
-    wait_until(lambda: cache.get("mine:key") == b"newer", "the invalidation")
-    assert counted_losses(cluster) == earlier

@@ -235,6 +235,17 @@ def test_lost_writes_are_counted_if_their_keys_change_before_the_node_learns_of_
             settle(tenants)
 
 
+def test_the_writes_of_a_deleted_tenant_are_not_counted_as_lost(tenants):
+    account, cluster = tenants.create_tenant("deleted"), tenants.cluster
+    cache_cli(account, "prefix", "set", "back:", "--mode", "write-back", "--delay", "1m")
+    set_each(client(account), [f"back:{number}" for number in range(60)], 1)
+    earlier = counted_losses(cluster)
+    tenants.admin.cli("tenant", "delete", "deleted", "--yes")
+    # Nothing shows when the nodes give up the flush, which they try for five seconds.
+    time.sleep(8)
+    assert counted_losses(cluster) == earlier
+
+
 def test_a_keyspace_that_goes_away(tenants):
     account = tenants.create_tenant("gone")
     account.cli("keyspace", "create", "extra")

@@ -28,6 +28,12 @@ import Testing
         #expect(losses.count == 2)
     }
 
+    @Test func aStopCountsTheUndecidedWritesOnce() {
+        var losses = superseded(with: .postponed)
+        for _ in 0..<2 { losses.noteStop() }
+        #expect(losses.count == 3)
+    }
+
     @Test(arguments: [(start: UInt64(9), lost: UInt64(2)), (10, 0)])
     func onlyALaterReadShowsThatTheTenureHeld(read: (start: UInt64, lost: UInt64)) {
         var losses = superseded(with: .postponed)

@@ -42,6 +42,33 @@ import Testing
         }
     }
 
+    private mutating func foundWithCache(at level: FeatureLevel) {
+        found(members: 3)
+        for id in (1...3).map({ NodeID(UInt64($0)) }) {
+            var node = NodeRecord(id: id, name: "n\(id.number)", peerAddress: "n:1", clientURLs: [])
+            node.level = level
+            _ = controller.apply(.nodeRegistered(node))
+            _ = controller.apply(.cacheChanged(.joined(id)))
+        }
+    }
+
+    @Test mutating func aMemberStaysUntilItHasLeftTheCache() {
+        foundWithCache(at: .scale)
+        step(.begin, 1)
+        step(.finish, 1)
+        #expect(image.isLeaving(NodeID(1)))
+        _ = controller.apply(.cacheChanged(.left(NodeID(1))))
+        step(.finish, 1)
+        #expect(image.isRemoved(NodeID(1)))
+    }
+
+    @Test(arguments: [true, false])
+    mutating func aMemberThatIsDownOrOlderNeedNotLeaveTheCache(isDown: Bool) {
+        foundWithCache(at: isDown ? .scale : .integrity)
+        step(.begin, 1, down: isDown ? [1] : [])
+        #expect(image.isRemoved(NodeID(1)))
+    }
+
     @Test mutating func aMemberStaysUntilPartitionsAndCoordinatorsHaveMoved() {
         found(members: 4)
         create(replicas: 3)

@@ -35,6 +35,9 @@ public struct LostWrites: Sendable {
         count += undecided.removeValue(forKey: partition) ?? 0
     }
 
+    /// Counts the writes whose tenures the node can no longer confirm, because it stops.
+    public mutating func noteStop() { count += exchange(&undecided, with: [:]).values.reduce(0, +) }
+
     /// Takes a read of the metadata, after the tenures that it has ended.
     public mutating func noteRenewal(readStartedAt start: Instant) {
         if start >= lastUndecided { undecided = [:] }

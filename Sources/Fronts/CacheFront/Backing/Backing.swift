@@ -111,11 +111,14 @@ final class Backing: Sendable {
     /// The rule's keyspace, under the identity that the cache has now.
     func keyspace() async throws -> KeyspaceCalls {
         let identity = await KeyspaceCalls.identity(in: tenant, on: local)
-        let caller = local.client(as: identity, from: SessionPeer(host: "", isLoopback: false))
+        let peer = SessionPeer(host: "", isLoopback: false)
+        let caller = local.client(as: identity, from: peer)
+        let own = local.client(as: .maintenance(in: tenant), from: peer)
         let (name, timeout) = (rule.keyspace, KeyspaceCalls.timeout)
         return try await KeyspaceCalls(
             client: caller.keyspace(name, timeout: timeout),
             largeClient: caller.keyspace(name, timeout: timeout, isLarge: true),
+            flushClient: own.keyspace(name, timeout: timeout),
             identity: identity
         )
     }
@@ -158,9 +161,9 @@ final class Backing: Sendable {
         if !isAccepted { job.completion(.rejected) }
     }
 
-    /// Waits, for a bounded time, until the writes that have been acknowledged are flushed or lost.
+    /// Waits until the writes that have been acknowledged are flushed or lost.
     ///
-    /// It returns false if the time is up first.
+    /// It returns false if the flush makes no progress for `Limits.commandNanoseconds`.
     @discardableResult
     func drain() async -> Bool { await state.withLock { $0.running?.worker }?.drain() ?? true }
 

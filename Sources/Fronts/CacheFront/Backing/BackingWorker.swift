@@ -19,10 +19,6 @@ actor BackingWorker {
     private static let retryNanoseconds: UInt64 = 250_000_000
     private static let grantedLeasesMax = 4_096
 
-    /// How often the watch is compared with the keyspace, and how long that vouches for cached values.
-    private static let probeNanoseconds: UInt64 = 500_000_000
-    private static let coherentNanoseconds: UInt64 = 3_000_000_000
-
     private let backing: Backing
     private let node: CacheNode
     private let local: LocalNode
@@ -40,6 +36,9 @@ actor BackingWorker {
     private(set) var buffer = WriteBuffer() {
         didSet { backing.unflushedCount = buffer.writes.count }
     }
+
+    /// The keyspace that the writes in `buffer` were made to.
+    private var history: KeyspaceHistory?
     private var flushAt: Instant?
     private var memberCount = 0
 
@@ -77,19 +76,26 @@ actor BackingWorker {
         for task in background { task.cancel() }
         for task in background { await task.value }
         let lostCount = buffer.writes.count
+        guard lostCount > 0 else { return }
+        // The writes of a deleted tenant go with its keyspaces.
+        if let image = await local.metadata(), image.tenancy[backing.tenant] == nil { return }
         node.state.withLock { $0.lostWrites.add(lostCount) }
     }
 
     func drain() async -> Bool {
         guard !buffer.writes.isEmpty else { return true }
-        let (sequence, deadline) = (
-            buffer.lastSequence, node.now().instant + Limits.commandNanoseconds
-        )
+        let sequence = buffer.lastSequence
+        var progress = (count: Int.max, deadline: Instant.zero)
         scheduleFlush(in: 0)
-        while buffer.hasWrites(upTo: sequence), node.now().instant < deadline, !Task.isCancelled {
+        while buffer.hasWrites(upTo: sequence) {
+            let now = node.now().instant
+            if buffer.writes.count < progress.count {
+                progress = (buffer.writes.count, now + Limits.commandNanoseconds)
+            }
+            guard now < progress.deadline, !Task.isCancelled else { return false }
             try? await Runtime.sleep(for: .milliseconds(5))
         }
-        return !buffer.hasWrites(upTo: sequence)
+        return true
     }
 
     /// Flushes if that is due, and executes one round; it answers the jobs before it throws.
@@ -141,8 +147,7 @@ actor BackingWorker {
     private func execute(_ jobs: [BackingJob], _ calls: KeyspaceCalls) async throws {
         var round = BackingRound(jobs, rule: backing.rule)
         coherence.beginRound(with: round.keys.keys)
-        // A late joint commit would supersede a delayed write, while it fails after a committed one.
-        if round.delaysWrites, jobs.contains(where: \.hasWrites), !doubts(about: round).isEmpty {
+        if round.delaysWrites, jobs.contains(where: \.hasWrites), !mayDelay(round) {
             round.delaysWrites = false
         }
         do {
@@ -171,6 +176,13 @@ actor BackingWorker {
             }
             throw error
         }
+    }
+
+    private func mayDelay(_ round: BackingRound) -> Bool {
+        let now = node.now().instant
+        // A late joint commit would supersede a delayed write, while it fails after a committed one.
+        return doubts(about: round).isEmpty
+            && node.state.read { $0.earlyFlush.allowsDelay(at: now) }
     }
 
     /// Returns the jobs' results, or nil after a conflict.
@@ -210,7 +222,9 @@ actor BackingWorker {
         if let rejection = outcome.rejection { throw rejection }
         let growth = KeyspaceUpkeep.growth(by: outcome.writes)
         try await upkeep.requireRoom(for: growth, after: buffer, compacts: round.compacts, calls)
-        if !calls.areCharged { round.charge(outcome.writes, after: buffer, to: &outcome.results) }
+        if !calls.areCharged || round.delaysWrites {
+            round.charge(outcome.writes, after: buffer, to: &outcome.results)
+        }
         var committed: Int64?
         if round.delaysWrites {
             // A handover or a stop may have drained the buffer during the wait.
@@ -281,6 +295,9 @@ actor BackingWorker {
         _ calls: KeyspaceCalls
     ) async throws -> [ByteSlice: KeyspaceCalls.Reading] {
         let (readings, latest) = try await calls.read(keys, now: node.now().milliseconds)
+        if backing.rule.mode == .writeBack, let revision = readings.first?.value.revision {
+            try await confirmHistory(at: revision)
+        }
         fence = latest
         let now = node.now().milliseconds
         for (key, reading) in readings where reading.modRevision == 0 {
@@ -289,7 +306,7 @@ actor BackingWorker {
         let superseded = keys.filter { key in
             buffer.writes[key].map { $0.base.modRevision != readings[key]?.modRevision } ?? false
         }
-        for key in superseded { discardSuperseded(key) }
+        for key in superseded { buffer.discardSuperseded(key, on: node) }
         drop(superseded)
         return readings
     }
@@ -434,7 +451,10 @@ extension BackingWorker {
 
     private func flush(among wanted: Set<ByteSlice>, _ calls: KeyspaceCalls) async throws {
         // A group that keeps failing must not keep the orphans of the later ones.
-        try discardOrphans(among: wanted)
+        try buffer.discardOrphans(among: wanted, on: node)
+        guard wanted.contains(where: { buffer.writes[$0] != nil }) else { return }
+        let calls = calls.flushing
+        try await confirmHistory(at: calls.currentRevision())
         let groups = buffer.groups(of: wanted, operationsMax: operationsMax, bytesMax: bytesMax)
         let deletions =
             isKeyspaceFull ? groups.map { $0.filter { buffer.writes[$0]?.value == nil } } : []
@@ -450,7 +470,7 @@ extension BackingWorker {
 
     /// Returns false after a conflict.
     private func flush(_ keys: [ByteSlice], _ calls: KeyspaceCalls) async throws -> Bool {
-        try discardOrphans(among: keys)
+        try buffer.discardOrphans(among: keys, on: node)
         let planned: [KeyspaceCalls.Write] = keys.compactMap { key in
             buffer.writes[key].map { (key, $0.value) }
         }
@@ -459,7 +479,7 @@ extension BackingWorker {
         guard let fence else { return false }
         try await grantLeases(for: planned, fence: fence, calls)
         // The fence was read first, so a later owner's raise comes after it.
-        try discardOrphans(among: keys)
+        try buffer.discardOrphans(among: keys, on: node)
         let pending = keys.compactMap { key in buffer.writes[key].map { (key: key, write: $0) } }
         guard !pending.isEmpty else { return true }
         let writes = pending.map { ($0.key, $0.write.value) }
@@ -471,32 +491,15 @@ extension BackingWorker {
         return true
     }
 
-    /// Gives up the write of a key that has changed in the keyspace.
-    private func discardSuperseded(_ key: ByteSlice) {
-        guard let write = buffer.remove(key) else { return }
-        let (partition, tenure, now) = (write.partition, write.tenure, node.now())
-        node.state.withLock { state in
-            let permission = state.flushPermission(for: partition, since: tenure, at: now)
-            state.lostWrites.noteSuperseded(in: partition, permission: permission, at: now.instant)
-        }
-    }
-
-    /// Gives up the writes whose partitions another node may have served; throws if that is not known now.
-    private func discardOrphans(among keys: some Sequence<ByteSlice>) throws(ClientError) {
-        let now = node.now()
-        for key in keys {
-            guard let write = buffer.writes[key] else { continue }
-            let (partition, tenure) = (write.partition, write.tenure)
-            switch node.state.read({
-                $0.flushPermission(for: partition, since: tenure, at: now)
-            }) {
-            case .granted: continue
-            case .postponed: throw .unreachable("the node has no lease")
-            case .denied:
-                buffer.remove(key)
-                node.state.withLock { $0.lostWrites.add(1) }
-            }
-        }
+    /// If the keyspace has been replaced, drops the writes that were made to the former one, and throws.
+    private func confirmHistory(at revision: Int64) async throws {
+        let latest = try await KeyspaceHistory.current(of: backing, at: revision, after: history)
+        guard let former = exchange(&history, with: latest), latest.replaces(former) else { return }
+        let keys = Array(buffer.writes.keys)
+        for key in keys { buffer.remove(key) }
+        drop(keys)
+        (fence, flushFailure) = (nil, nil)
+        throw ClientError.unreachable("the keyspace has been replaced")
     }
 }
 
@@ -506,41 +509,27 @@ extension BackingWorker {
         while !Task.isCancelled {
             try? await watch(backing.keyspace())
             backing.setCoherent(until: .zero)
-            if coherence.watchEnded() { await node.purge([backing.prefix], of: backing.tenant) }
+            if coherence.watchEnded() {
+                // The keyspace may have been replaced, which a flush finds out.
+                if flushAt != nil { scheduleFlush(in: 0) }
+                await node.purge([backing.prefix], of: backing.tenant)
+            }
             try? await Runtime.sleep(for: .nanoseconds(Self.retryNanoseconds))
         }
     }
 
     /// Returns or throws when events may have been missed.
     private func watch(_ calls: KeyspaceCalls) async throws {
-        let request = WatchCreateRequest(
-            key: backing.prefix,
-            rangeEnd: KeyspaceCalls.end(of: backing.prefix)
-        )
-        var watch = EtcdWatch(request, idleInterval: .nanoseconds(Self.probeNanoseconds / 2))
-        var probe: (at: Instant, revision: Int64) = (node.now().instant, 0)
-        while true {
-            switch try await watch.next(on: calls.client) {
+        var watch = PrefixWatch(backing, on: node, calls)
+        repeat {
+            switch try await watch.next() {
             case .created: coherence.watchOpened()
             case .events(let events): invalidate(events)
             case .idle: break
             case .compacted: return
             }
             flushIfMemberLeft()
-            // A replica that is cut off keeps a watch open without sending anything.
-            if watch.revision >= probe.revision {
-                backing.setCoherent(until: probe.at + Self.coherentNanoseconds)
-                guard case let now = node.now().instant, now >= probe.at + Self.probeNanoseconds
-                else {
-                    continue
-                }
-                probe = (now, try await calls.currentRevision())
-                guard await KeyspaceCalls.identity(in: backing.tenant, on: local) == calls.identity,
-                    probe.revision >= watch.revision
-                else { return }
-            }
-            if watch.revision < probe.revision { watch.requestProgress() }
-        }
+        } while try await watch.probe()
     }
 
     private func invalidate(_ events: [Event]) {
@@ -554,7 +543,7 @@ extension BackingWorker {
             guard let write = buffer.writes[change.key], change.modRevision > write.base.revision
             else { continue }
             let isExpiry = event.type == .delete && write.hasExpiredBase(at: now)
-            if !isExpiry { discardSuperseded(change.key) }
+            if !isExpiry { buffer.discardSuperseded(change.key, on: node) }
         }
         let count = UInt64(drop(stale))
         if count > 0 { node.state.withLock { $0.counters.invalidated += count } }

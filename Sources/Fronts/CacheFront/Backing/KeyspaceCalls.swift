@@ -68,8 +68,11 @@ struct KeyspaceCalls: Sendable {
         request: .requestRange(RangeRequest(key: fenceKey, rangeEnd: end(of: fenceKey)))
     )
 
-    let client: any KeyspaceAPI
+    private(set) var client: any KeyspaceAPI
     let largeClient: any KeyspaceAPI
+
+    /// Calls under the node's own identity, which no quota throttles.
+    let flushClient: any KeyspaceAPI
 
     /// The identity under which `client` calls.
     let identity: Identity
@@ -78,8 +81,15 @@ struct KeyspaceCalls: Sendable {
     var areCharged: Bool { identity.isAnonymous }
 
     /// The calls for a batch that `commitsAtOnce`, which may exceed the limits of etcd clients.
-    var large: KeyspaceCalls {
-        KeyspaceCalls(client: largeClient, largeClient: largeClient, identity: identity)
+    var large: KeyspaceCalls { through(largeClient) }
+
+    /// The calls for delayed writes, which were charged when they were acknowledged.
+    var flushing: KeyspaceCalls { through(flushClient) }
+
+    private func through(_ client: any KeyspaceAPI) -> KeyspaceCalls {
+        var calls = self
+        calls.client = client
+        return calls
     }
 
     /// The first key after those with a prefix, which must have a byte other than 0xff.

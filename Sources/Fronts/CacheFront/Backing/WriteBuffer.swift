@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletCacheStore
+internal import MartletClientCore
 internal import MartletModel
 
 /// The writes of a write-back prefix that have been acknowledged and not flushed; each key's last counts.
@@ -44,6 +45,37 @@ struct WriteBuffer {
     /// Keeps the write of a key that the keyspace no longer has, if that is due to its expiry.
     mutating func noteAbsence(of key: ByteSlice, at now: Int64) {
         if writes[key]?.hasExpiredBase(at: now) == true { writes[key]?.base.modRevision = 0 }
+    }
+
+    /// Gives up the write of a key that has changed in the keyspace.
+    mutating func discardSuperseded(_ key: ByteSlice, on node: CacheNode) {
+        guard let write = remove(key) else { return }
+        let (partition, tenure, now) = (write.partition, write.tenure, node.now())
+        node.state.withLock { state in
+            let permission = state.flushPermission(for: partition, since: tenure, at: now)
+            state.lostWrites.noteSuperseded(in: partition, permission: permission, at: now.instant)
+        }
+    }
+
+    /// Gives up the writes whose partitions another node may have served; throws if that is not known now.
+    mutating func discardOrphans(
+        among keys: some Sequence<ByteSlice>,
+        on node: CacheNode
+    ) throws(ClientError) {
+        let now = node.now()
+        for key in keys {
+            guard let write = writes[key] else { continue }
+            let (partition, tenure) = (write.partition, write.tenure)
+            switch node.state.read({
+                $0.flushPermission(for: partition, since: tenure, at: now)
+            }) {
+            case .granted: continue
+            case .postponed: throw .unreachable("the node has no lease")
+            case .denied:
+                remove(key)
+                node.state.withLock { $0.lostWrites.add(1) }
+            }
+        }
     }
 
     func hasWrites(upTo sequence: UInt64) -> Bool {

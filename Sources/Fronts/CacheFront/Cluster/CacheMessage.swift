@@ -3,7 +3,7 @@ internal import MartletSessions
 
 /// A peer message of the cache.
 ///
-///     0xf1 · kind + 8 × shard: UInt8 · link or epoch: varint · a segment, for kinds 2 and 3
+///     0xf1 · kind + 8 × shard: UInt8 · link, epoch or flag: varint · a segment, for kinds 2 and 3
 ///
 /// A link's messages are a number and a `Batch`, or that number and a `BatchResult`.
 enum CacheMessage: PeerMessage, Equatable, Sendable {
@@ -30,12 +30,19 @@ enum CacheMessage: PeerMessage, Equatable, Sendable {
     /// The sender is a member that cannot renew its lease, and asks to be removed.
     case leaseLost
 
+    /// A node that is about to join asks for an `EarlyFlush`; from the feature level `scale`.
+    case flushWanted
+
+    /// The sender's `EarlyFlush` has finished.
+    case flushed
+
     init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
         try reader.skip(1)
         let (kind, number) = try (reader.byte(), reader.varint())
         let shard = kind >> 3
         switch kind & 7 {
+        case 0 where number <= 1: self = number == 0 ? .flushWanted : .flushed
         case 1: self = .link(number, .open, shard: shard)
         case 2:
             self = .link(number, .request(try ReliableStream.Segment(from: &reader)), shard: shard)
@@ -59,6 +66,8 @@ enum CacheMessage: PeerMessage, Equatable, Sendable {
             case .releaseWanted: (5, 0, nil)
             case .released(let epoch): (6, epoch, nil)
             case .leaseLost: (7, 0, nil)
+            case .flushWanted: (0, 0, nil)
+            case .flushed: (0, 1, nil)
             }
         var writer = ByteWriter(capacity: 64 + (segment?.payload.count ?? 0))
         writer.byte(Self.kind.rawValue)

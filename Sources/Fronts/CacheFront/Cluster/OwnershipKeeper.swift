@@ -33,6 +33,9 @@ final class OwnershipKeeper {
     private var silentSince: [NodeID: Instant] = [:]
     private var renewalsWithoutLease = 0
 
+    /// The members that have flushed their delayed writes, so that this node can join.
+    private var flushedMembers: Set<NodeID> = []
+
     /// Since when this node has led the control group without a stall; nil if it does not lead.
     private var leadingSince: Instant?
     private var lastTick = Instant.zero
@@ -62,6 +65,7 @@ final class OwnershipKeeper {
             return (state.leases.awaitedNodes, state.hasLease(at: moment))
         }
         if hasLease { renewalsWithoutLease = 0 }
+        if !hasLease { flushedMembers = [] }
         if hasStalled(at: now) { leadingSince = nil }
         lastTick = now
         leadingSince = shard.servingTerm(.control) == nil ? nil : leadingSince ?? now
@@ -85,10 +89,11 @@ final class OwnershipKeeper {
         guard image.cache != ownership else { return }
         let (latest, now, wasMember) = (image.cache, node.now().instant, isMember)
         let skipsEpochs = latest.epoch > ownership.epoch + 1
-        ownership = latest
+        (ownership, flushedMembers) = (latest, [])
         // A node that was away may have missed a change of the rules.
         if isMember, !wasMember || skipsEpochs { node.suspendRules() }
         let lost = node.state.withLock { state in
+            state.earlyFlush.release()
             let lost = state.leases.follow(latest, at: now)
             for partition in lost {
                 state.counters.moved += UInt64(state.store.drop(partition: partition))
@@ -109,6 +114,10 @@ final class OwnershipKeeper {
         case .releaseWanted: announceRelease(to: peer)
         case .released(let epoch): noteRelease(upTo: epoch, by: peer)
         case .leaseLost: noteLostLease(of: peer)
+        case .flushWanted:
+            guard !ownership.members.contains(peer), node.flushEarly() else { return }
+            peers.send(CacheMessage.flushed, to: peer)
+        case .flushed: flushedMembers.insert(peer)
         case .link: return
         }
     }
@@ -167,13 +176,23 @@ final class OwnershipKeeper {
     }
 
     private func ownChanges() -> [CacheChange] {
-        let wantsPartitions =
-            node.settings.holdsPartitions && node.state.read { $0.stage != .leaving }
         let cluster = shard.controlPlane.cluster
+        let isBeingRemoved = cluster.image.isLeaving(shard.node)
+        let wantsPartitions =
+            node.settings.holdsPartitions && !isBeingRemoved
+            && node.state.read { $0.stage != .leaving }
         guard wantsPartitions != isMember, cluster.commonLevel >= .services,
             cluster.image.member(shard.node) != nil
         else { return [] }
-        return [wantsPartitions ? .joined(shard.node) : .left(shard.node)]
+        if isMember { return !isBeingRemoved || node.flushEarly() ? [.left(shard.node)] : [] }
+        return cluster.commonLevel < .scale || askMembersToFlush() ? [.joined(shard.node)] : []
+    }
+
+    /// Returns whether all members that are not silent have flushed.
+    private func askMembersToFlush() -> Bool {
+        let heard = ownership.members.filter { !shard.controlPlane.monitor.isSilent($0) }
+        for member in heard { peers.send(CacheMessage.flushWanted, to: member) }
+        return flushedMembers.isSuperset(of: heard)
     }
 
     /// Every node keeps the timers, so that a new leader can act at once.

@@ -1,0 +1,205 @@
+"""A write-back prefix loses writes only through a fault, reports them, and never brings them back."""
+
+import random
+import signal
+from functools import partial
+
+import pytest
+
+from harness import wait_until
+from harness.cache import UNAVAILABLE, counted_losses, expect_losses, set_each
+from harness.system import run
+from test_cache_backed import back, caches, settle, start
+
+
+def read(cluster, keys):
+    cache = caches(cluster)[0]
+    parts = [keys[first : first + 500] for first in range(0, len(keys), 500)]
+    return [value for part in parts for value in wait_until(partial(cache.mget, part), ignore=UNAVAILABLE)]
+
+
+def unflushed(cluster):
+    return sum(node.metric("martlet_cache_unflushed_keys") for node in cluster.running)
+
+
+def join(cluster):
+    cluster.nodes[-1].start()
+
+
+def stop(cluster):
+    assert cluster.running[-1].stop() == 0
+
+
+def remove(cluster):
+    node = cluster.running[-1]
+    cluster.cli("cluster", "remove", node.name, "--yes")
+    node.process.wait(60)
+
+
+def remove_with_etcdctl(cluster):
+    node = cluster.running[-1]
+    rows = [line.split(", ") for line in cluster.etcdctl("member", "list").stdout.splitlines()]
+    cluster.etcdctl("member", "remove", next(row[0] for row in rows if row[2] == node.name))
+    node.process.wait(60)
+
+
+def change_prefixes(cluster):
+    for number in range(4):
+        back(cluster, f"views{number}:", "write-back", delay_ms=59_000)
+
+
+def write_many(cluster):
+    """More than a node can flush within a lease; each expiry needs a call of its own."""
+    keys = [f"views{number % 4}:{number}" for number in range(48_000)]
+    for first in range(0, len(keys), 1000):
+        pipeline = caches(cluster)[0].pipeline(transaction=False)
+        for key in keys[first : first + 1000]:
+            pipeline.set(key, "x", ex=random.randint(3600, 7200))
+        assert all(pipeline.execute())
+    return keys
+
+
+def write_beyond_a_quota(cluster):
+    """More than the tenant's rate allows in ten seconds."""
+    keys = [f"views{number % 4}:{number}" for number in range(2000)]
+    set_each(caches(cluster)[0], keys, "x" * 2000)
+    cluster.cli("quota", "set", "--tenant", "default", "write-rate=100KiB")
+    return keys
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("write", [write_many, write_beyond_a_quota])
+@pytest.mark.parametrize("operation", [join, stop, remove, remove_with_etcdctl, change_prefixes])
+def test_planned_operations_lose_nothing(make_cluster, operation, write):
+    cluster = start(make_cluster, 4, ())
+    if operation is join:
+        stop(cluster)
+        settle(cluster)
+    for number in range(4):
+        back(cluster, f"views{number}:", "write-back", delay_ms=60_000)
+    keys = write(cluster)
+    assert unflushed(cluster) > 0
+    operation(cluster)
+    settle(cluster)
+    assert read(cluster, keys).count(None) == 0
+    assert counted_losses(cluster) == 0
+
+
+@pytest.fixture(scope="module")
+def single(make_module_cluster, tmp_path_factory):
+    return start(make_module_cluster, 1, ("--backup-store", str(tmp_path_factory.mktemp("backups"))))
+
+
+def backup(cluster, *words):
+    run(cluster.binary, "backup", *words, "--endpoints", cluster.running[0].http)
+
+
+def recreate(cluster, name):
+    cluster.cli("keyspace", "drop", name, "--yes")
+    cluster.cli("keyspace", "create", name)
+    return None
+
+
+def restore(cluster, name, *flags):
+    backup(cluster, "restore", "latest", "--keyspace", name, "--replace", "--yes", *flags)
+    return b"backup"
+
+
+def restore_without_a_gap(cluster, name):
+    return restore(cluster, name, "--bump-revision", "1", "--mark-compacted")
+
+
+@pytest.mark.parametrize(
+    "replace", [recreate, restore, pytest.param(restore_without_a_gap, marks=pytest.mark.long)]
+)
+def test_delayed_writes_do_not_reach_a_keyspace_that_has_replaced_theirs(single, replace):
+    name, cache = replace.__name__.replace("_", "-"), caches(single)[0]
+    stored, added, later = (f"{name}:{key}" for key in ("stored", "added", "later"))
+    single.cli("keyspace", "create", name)
+    back(single, f"{name}:", "write-back", name, delay_ms=60_000)
+    single.etcd(keyspace=name).put(stored.encode(), b"backup")
+    backup(single, "create")
+    set_each(cache, [stored, added], "delayed")
+    value = replace(single, name)
+    wait_until(lambda: read(single, [stored, added]) == [value, None], "the cached values to go")
+    assert cache.set(later, "kept")
+
+    back(single, f"{name}:", "write-through", name)
+    etcd = single.etcd(keyspace=name)
+    assert [etcd.get(key.encode()) for key in (stored, added, later)] == [value, None, b"kept"]
+    assert counted_losses(single) == 0
+
+
+@pytest.mark.long
+def test_a_stop_flushes_or_fails(make_cluster):
+    cluster = start(make_cluster, 3)
+    first, second, last = cluster.nodes
+    back(cluster, "views:", "write-back", delay_ms=60_000)
+    keys = [f"views:{number}" for number in range(60)]
+    assert first.stop() == 0
+    settle(cluster)
+    set_each(caches(cluster)[0], keys, 1)
+    # On a slow machine, the majority may be gone before the last node has flushed.
+    is_clean = (second.stop(), last.stop()) == (0, 0)
+
+    second.start(wait=False)
+    last.start()
+    settle(cluster)
+    cache = caches(cluster)[0]
+    values = wait_until(lambda: cache.mget(keys), ignore=UNAVAILABLE)
+    assert not is_clean or values == [b"1"] * len(keys)
+    set_each(cache, keys, 2)
+    second.kill()
+    assert last.stop() == 1 and "write-back keys are lost" in last.log
+
+
+@pytest.mark.long
+def test_writes_that_a_full_keyspace_kept_from_a_new_owner_are_counted(make_cluster):
+    cluster = start(make_cluster, 3)
+    cluster.cli("keyspace", "create", "full")
+    back(cluster, "views:", "write-back", "full", delay_ms=60_000)
+    joining = cluster.nodes[2]
+    joining.stop()
+    settle(cluster)
+    # Each node's writes need several commits.
+    keys = [f"views:{number}" for number in range(1500)]
+    set_each(caches(cluster)[0], keys, "acknowledged")
+    etcd = cluster.etcd(keyspace="full")
+    with pytest.raises(Exception, match="space exceeded"):
+        for _ in range(30):
+            etcd.put(b"filler", b"x" * 100_000)
+
+    joining.start()
+    settle(cluster)
+    remaining = read(cluster, keys)
+    assert None in remaining
+    expect_losses(cluster, remaining.count(None))
+    # The partitions return to their former owners, but the lost writes do not.
+    joining.stop()
+    settle(cluster)
+    assert read(cluster, keys) == remaining
+
+
+def test_a_write_that_an_etcd_client_supersedes_is_not_counted_as_lost(single):
+    back(single, "mine:", "write-back", delay_ms=60_000)
+    cache, earlier = caches(single)[0], counted_losses(single)
+    cache.set("mine:key", "delayed")
+    single.etcd().put(b"mine:key", b"newer")
+    wait_until(lambda: cache.get("mine:key") == b"newer", "the invalidation")
+    assert counted_losses(single) == earlier
+
+
+@pytest.mark.long
+def test_a_stop_logs_the_earlier_losses(make_cluster):
+    cluster = start(make_cluster, 3)
+    back(cluster, "views:", "write-back", delay_ms=60_000)
+    keys, frozen = [f"views:{number}" for number in range(60)], cluster.nodes[2]
+    set_each(caches(cluster)[0], keys, 1)
+    frozen.process.freeze()
+    try:
+        lost = read(cluster, keys).count(None)
+    finally:
+        frozen.process.send_signal(signal.SIGCONT)
+    assert lost > 0
+    expect_losses(cluster, lost)
+    assert frozen.stop() == 0 and f'lost while the node ran" keys={lost}' in frozen.log
