@@ -68,6 +68,7 @@ public final class CacheNode: Sendable {
 
     /// The threads for long rounds of durable prefixes; nil uses the readers.
     let longRounds: (any Workers)?
+    let flushGrants = GrantLimiter()
     private let rules = Mutex(RuleFollowers())
 
     public var memoryGauge: MemoryGauge { MemoryGauge(.cacheBuffers, buffers) }

@@ -75,6 +75,9 @@ final class CacheState {
     var lostWrites = LostWrites()
     var earlyFlush = EarlyFlush()
 
+    /// The keyspaces in which this node runs a `LeaseSweep` now.
+    var sweptKeyspaces: Set<LeaseSweep.Target> = []
+
     var stage = Stage.running
 
     /// Nil while the cluster has only one tenant.

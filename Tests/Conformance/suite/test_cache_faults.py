@@ -241,7 +241,7 @@ def test_the_writes_of_a_deleted_tenant_are_not_counted_as_lost(tenants):
     set_each(client(account), [f"back:{number}" for number in range(60)], 1)
     earlier = counted_losses(cluster)
     tenants.admin.cli("tenant", "delete", "deleted", "--yes")
-    # Nothing shows when the nodes give up the flush, which they try for five seconds.
+    # Nothing shows when the nodes have closed the prefix.
     time.sleep(8)
     assert counted_losses(cluster) == earlier
 

@@ -2,6 +2,8 @@
 
 import random
 import signal
+import time
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
@@ -10,6 +12,8 @@ from harness import wait_until
 from harness.cache import UNAVAILABLE, counted_losses, expect_losses, set_each
 from harness.system import run
 from test_cache_backed import back, caches, settle, start
+
+PREFIXES = [f"views{number}:" for number in range(24)]
 
 
 def read(cluster, keys):
@@ -44,13 +48,13 @@ def remove_with_etcdctl(cluster):
 
 
 def change_prefixes(cluster):
-    for number in range(4):
-        back(cluster, f"views{number}:", "write-back", delay_ms=59_000)
+    for prefix in PREFIXES:
+        back(cluster, prefix, "write-back", delay_ms=59_000)
 
 
 def write_many(cluster):
     """More than a node can flush within a lease; each expiry needs a call of its own."""
-    keys = [f"views{number % 4}:{number}" for number in range(48_000)]
+    keys = [f"{prefix}{number}" for prefix in PREFIXES for number in range(2000)]
     for first in range(0, len(keys), 1000):
         pipeline = caches(cluster)[0].pipeline(transaction=False)
         for key in keys[first : first + 1000]:
@@ -61,7 +65,7 @@ def write_many(cluster):
 
 def write_beyond_a_quota(cluster):
     """More than the tenant's rate allows in ten seconds."""
-    keys = [f"views{number % 4}:{number}" for number in range(2000)]
+    keys = [f"{PREFIXES[0]}{number}" for number in range(2000)]
     set_each(caches(cluster)[0], keys, "x" * 2000)
     cluster.cli("quota", "set", "--tenant", "default", "write-rate=100KiB")
     return keys
@@ -75,14 +79,60 @@ def test_planned_operations_lose_nothing(make_cluster, operation, write):
     if operation is join:
         stop(cluster)
         settle(cluster)
-    for number in range(4):
-        back(cluster, f"views{number}:", "write-back", delay_ms=60_000)
+    for prefix in PREFIXES:
+        back(cluster, prefix, "write-back", delay_ms=60_000)
     keys = write(cluster)
     assert unflushed(cluster) > 0
     operation(cluster)
     settle(cluster)
     assert read(cluster, keys).count(None) == 0
     assert counted_losses(cluster) == 0
+
+
+def with_writes_that_cannot_be_flushed(cluster, count):
+    """Return keys whose keyspace, `full`, has filled up since they were written."""
+    cluster.cli("keyspace", "create", "full")
+    back(cluster, "views:", "write-back", "full", delay_ms=60_000)
+    keys, etcd = [f"views:{number}" for number in range(count)], cluster.etcd(keyspace="full")
+    set_each(caches(cluster)[0], keys, "acknowledged")
+    with pytest.raises(Exception, match="space exceeded"):
+        for _ in range(30):
+            etcd.put(b"filler", b"x" * 100_000)
+    return keys
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("remedy", ["force", "drop"])
+def test_a_removal_waits_for_writes_that_cannot_be_flushed(make_cluster, remedy):
+    cluster = start(make_cluster, 4)
+    keys, node = with_writes_that_cannot_be_flushed(cluster, 100), cluster.nodes[3]
+    removal = cluster.cli("cluster", "remove", node.name, "--yes", "--wait", "12s", check=False)
+    assert removal.returncode == 124 and "write-back" in removal.stderr
+    assert None not in read(cluster, keys)
+    if remedy == "drop":
+        cluster.cli("keyspace", "drop", "full", "--yes")
+    else:
+        cluster.cli("cluster", "remove", node.name, "--yes", "--force")
+    node.process.wait(60)
+    assert ("write-back keys" in node.log) == (remedy == "force")
+
+
+@pytest.mark.long
+def test_a_join_does_not_make_a_throttled_writer_fail(make_cluster):
+    cluster = start(make_cluster, 3)
+    stop(cluster)
+    settle(cluster)
+    # They make the join last for seconds.
+    with_writes_that_cannot_be_flushed(cluster, 100)
+    back(cluster, "paced:", "write-back", delay_ms=60_000)
+    cache = caches(cluster)[0]
+    cache.mset({f"paced:{number}": "" for number in range(30)})
+    cluster.cli("quota", "set", "--tenant", "default", "write-rate=100KiB")
+    with ThreadPoolExecutor() as pool:
+        joining = pool.submit(lambda: (join(cluster), wait_until(lambda: counted_losses(cluster) > 0)))
+        for number in range(100):
+            assert cache.set(f"paced:{number}", "x" * 5000)
+        joining.result()
 
 
 @pytest.fixture(scope="module")
@@ -131,6 +181,20 @@ def test_delayed_writes_do_not_reach_a_keyspace_that_has_replaced_theirs(single,
 
 
 @pytest.mark.long
+def test_delayed_writes_return_from_the_trash_with_their_keyspace(make_cluster):
+    cluster = start(make_cluster, 1)
+    run(cluster.binary, "cluster", "config", "set", "trash.retention.ms=3d", "--endpoints", cluster.bootstrap)
+    cluster.cli("keyspace", "create", "dropped")
+    back(cluster, "views:", "write-back", "dropped", delay_ms=60_000)
+    assert caches(cluster)[0].set("views:a", "delayed")
+    cluster.cli("keyspace", "drop", "dropped", "--yes")
+    # The flush is tried every 250 ms, and nothing shows that it has failed.
+    time.sleep(2)
+    run(cluster.binary, "trash", "restore", "dropped", "--endpoints", cluster.running[0].http)
+    wait_until(lambda: cluster.etcd(keyspace="dropped").get(b"views:a") == b"delayed", "the flush", 30)
+
+
+@pytest.mark.long
 def test_a_stop_flushes_or_fails(make_cluster):
     cluster = start(make_cluster, 3)
     first, second, last = cluster.nodes
@@ -156,19 +220,11 @@ def test_a_stop_flushes_or_fails(make_cluster):
 @pytest.mark.long
 def test_writes_that_a_full_keyspace_kept_from_a_new_owner_are_counted(make_cluster):
     cluster = start(make_cluster, 3)
-    cluster.cli("keyspace", "create", "full")
-    back(cluster, "views:", "write-back", "full", delay_ms=60_000)
     joining = cluster.nodes[2]
     joining.stop()
     settle(cluster)
     # Each node's writes need several commits.
-    keys = [f"views:{number}" for number in range(1500)]
-    set_each(caches(cluster)[0], keys, "acknowledged")
-    etcd = cluster.etcd(keyspace="full")
-    with pytest.raises(Exception, match="space exceeded"):
-        for _ in range(30):
-            etcd.put(b"filler", b"x" * 100_000)
-
+    keys = with_writes_that_cannot_be_flushed(cluster, 1500)
     joining.start()
     settle(cluster)
     remaining = read(cluster, keys)

@@ -130,8 +130,10 @@ struct NodeRemoval {
                 if let waitSeconds, start.duration(to: .now) >= .seconds(waitSeconds) {
                     throw fail(
                         "has not finished its handover after \(waitSeconds) s",
-                        cause: "replicas are still being copied; the cluster continues by itself",
-                        fix: "keep all nodes running, and follow it with martlet cluster status",
+                        cause: "replicas are still being copied, or write-back cache keys flushed; "
+                            + "the cluster continues by itself",
+                        fix: "keep all nodes running, and follow it with martlet cluster status; "
+                            + "martlet doctor names a flush that fails",
                         exitCode: .timedOut
                     )
                 }

@@ -163,7 +163,7 @@ final class Backing: Sendable {
 
     /// Waits until the writes that have been acknowledged are flushed or lost.
     ///
-    /// It returns false if the flush makes no progress for `Limits.commandNanoseconds`.
+    /// It returns false if no flush of this node makes progress for `Limits.commandNanoseconds`.
     @discardableResult
     func drain() async -> Bool { await state.withLock { $0.running?.worker }?.drain() ?? true }
 

@@ -26,8 +26,11 @@ struct BackingRound {
     /// Whether a unit writes several keys; see `Batch.commitsAtOnce`.
     let hasMultiKeyWrite: Bool
 
+    /// Whether the prefix's mode lets the writes go into the buffer.
+    var isDelayable: Bool { mode == .writeBack && !hasMultiKeyWrite }
+
     /// Whether the writes go into the buffer instead of a commit.
-    var delaysWrites: Bool
+    var delaysWrites = false
 
     /// Whether the transaction has been sent and not answered.
     var isCommitting = false
@@ -39,7 +42,6 @@ struct BackingRound {
             rule.compacts
             || jobs.contains { $0.foreignKeys.values.contains(where: \.rule.compacts) }
         hasMultiKeyWrite = jobs.contains { $0.batch.commitsAtOnce && $0.hasWrites }
-        delaysWrites = rule.mode == .writeBack && !hasMultiKeyWrite
         var (read, compared) = (Set<ByteSlice>(), Set<ByteSlice>())
         let hasForeignKeys = jobs.contains { !$0.foreignKeys.isEmpty }
         keys.reserveCapacity(jobs.reduce(0) { $0 + $1.operations.count })

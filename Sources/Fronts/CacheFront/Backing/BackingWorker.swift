@@ -85,14 +85,17 @@ actor BackingWorker {
     func drain() async -> Bool {
         guard !buffer.writes.isEmpty else { return true }
         let sequence = buffer.lastSequence
-        var progress = (count: Int.max, deadline: Instant.zero)
+        var (least, deadline) = ((own: Int.max, all: Int.max), Instant.zero)
         scheduleFlush(in: 0)
         while buffer.hasWrites(upTo: sequence) {
-            let now = node.now().instant
-            if buffer.writes.count < progress.count {
-                progress = (buffer.writes.count, now + Limits.commandNanoseconds)
+            if case let now = node.now().instant, now >= deadline {
+                // The flushes of other prefixes may be ahead of this one.
+                let (own, all) = (buffer.writes.count, node.unflushedCount)
+                guard own < least.own || all < least.all else { return false }
+                least = (min(own, least.own), min(all, least.all))
+                deadline = now + Limits.commandNanoseconds
             }
-            guard now < progress.deadline, !Task.isCancelled else { return false }
+            guard !Task.isCancelled else { return false }
             try? await Runtime.sleep(for: .milliseconds(5))
         }
         return true
@@ -108,6 +111,7 @@ actor BackingWorker {
             } catch {
                 (flushFailure, failure, grantedDeadlines) = (error, error, [])
                 scheduleFlush(in: Self.retryNanoseconds)
+                if await history?.hasEnded(on: local) == true { discardAll() }
             }
         }
         var jobs = backing.takeJobs(operationsMax: operationsMax, bytesMax: bytesMax).filter(admit)
@@ -147,9 +151,8 @@ actor BackingWorker {
     private func execute(_ jobs: [BackingJob], _ calls: KeyspaceCalls) async throws {
         var round = BackingRound(jobs, rule: backing.rule)
         coherence.beginRound(with: round.keys.keys)
-        if round.delaysWrites, jobs.contains(where: \.hasWrites), !mayDelay(round) {
-            round.delaysWrites = false
-        }
+        round.delaysWrites =
+            round.isDelayable && (!jobs.contains(where: \.hasWrites) || mayDelay(round))
         do {
             if !round.delaysWrites, !buffer.writes.isEmpty {
                 try await flush(among: Set(round.keys.keys), calls)
@@ -222,7 +225,7 @@ actor BackingWorker {
         if let rejection = outcome.rejection { throw rejection }
         let growth = KeyspaceUpkeep.growth(by: outcome.writes)
         try await upkeep.requireRoom(for: growth, after: buffer, compacts: round.compacts, calls)
-        if !calls.areCharged || round.delaysWrites {
+        if !calls.areCharged || round.isDelayable {
             round.charge(outcome.writes, after: buffer, to: &outcome.results)
         }
         var committed: Int64?
@@ -234,6 +237,7 @@ actor BackingWorker {
             self.fence = try await calls.raiseFence(for: outcome.writes)
             return nil
         } else if !outcome.writes.isEmpty {
+            let calls = round.isDelayable ? calls.flushing : calls
             let conditions = round.keysToCompare.map { ($0, readings[$0]?.modRevision ?? 0) }
             try await grantLeases(for: outcome.writes, fence: fence, calls)
             round.isCommitting = true
@@ -314,6 +318,7 @@ actor BackingWorker {
     private func grantLeases(
         for writes: [KeyspaceCalls.Write],
         fence: KeyspaceCalls.Fence,
+        within limiter: GrantLimiter? = nil,
         _ calls: KeyspaceCalls
     ) async throws {
         let now = node.now().milliseconds
@@ -322,7 +327,13 @@ actor BackingWorker {
             $0 != 0 && ($0 <= now || !grantedDeadlines.contains($0))
         }
         guard !missing.isEmpty else { return }
-        try await calls.grantLeases(until: missing, now: now)
+        if let limiter {
+            try await limiter.admit(missing.count) {
+                try await calls.grantLeases(until: missing, now: node.now().milliseconds)
+            }
+        } else {
+            try await calls.grantLeases(until: missing, now: now)
+        }
         if grantedDeadlines.count >= Self.grantedLeasesMax { grantedDeadlines = [] }
         grantedDeadlines.formUnion(missing)
     }
@@ -477,7 +488,7 @@ extension BackingWorker {
         guard !planned.isEmpty else { return true }
         if fence?.allows(planned) != true { fence = try await calls.raiseFence(for: planned) }
         guard let fence else { return false }
-        try await grantLeases(for: planned, fence: fence, calls)
+        try await grantLeases(for: planned, fence: fence, within: node.flushGrants, calls)
         // The fence was read first, so a later owner's raise comes after it.
         try buffer.discardOrphans(among: keys, on: node)
         let pending = keys.compactMap { key in buffer.writes[key].map { (key: key, write: $0) } }
@@ -495,11 +506,15 @@ extension BackingWorker {
     private func confirmHistory(at revision: Int64) async throws {
         let latest = try await KeyspaceHistory.current(of: backing, at: revision, after: history)
         guard let former = exchange(&history, with: latest), latest.replaces(former) else { return }
+        discardAll()
+        throw ClientError.unreachable("the keyspace has been replaced")
+    }
+
+    private func discardAll() {
         let keys = Array(buffer.writes.keys)
         for key in keys { buffer.remove(key) }
         drop(keys)
         (fence, flushFailure) = (nil, nil)
-        throw ClientError.unreachable("the keyspace has been replaced")
     }
 }
 

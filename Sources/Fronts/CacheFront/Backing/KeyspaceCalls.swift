@@ -83,7 +83,7 @@ struct KeyspaceCalls: Sendable {
     /// The calls for a batch that `commitsAtOnce`, which may exceed the limits of etcd clients.
     var large: KeyspaceCalls { through(largeClient) }
 
-    /// The calls for delayed writes, which were charged when they were acknowledged.
+    /// The calls that store the writes of a round that `isDelayable`, which charges them itself.
     var flushing: KeyspaceCalls { through(flushClient) }
 
     private func through(_ client: any KeyspaceAPI) -> KeyspaceCalls {

@@ -43,6 +43,11 @@ struct KeyspaceHistory: Sendable {
         throw ClientError.unreachable("keyspace \(name) is not available")
     }
 
+    /// Whether the keyspace has been deleted, and is not in the trash.
+    func hasEnded(on node: LocalNode) async -> Bool {
+        await node.metadata().map { $0.keyspace(of: group) == nil } ?? false
+    }
+
     func replaces(_ earlier: KeyspaceHistory) -> Bool {
         group != earlier.group
             || !identity.isEmpty && !earlier.identity.isEmpty && identity != earlier.identity

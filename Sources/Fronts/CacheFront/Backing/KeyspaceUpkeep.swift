@@ -95,11 +95,15 @@ actor KeyspaceUpkeep {
     }
 
     private func sweepLeases(_ calls: KeyspaceCalls) async throws {
+        // A sweep reads all leases of the keyspace, whichever prefix has granted them.
+        let target = LeaseSweep.Target(tenant: backing.tenant, keyspace: backing.rule.keyspace)
+        guard node.state.withLock({ $0.sweptKeyspaces.insert(target).inserted }) else { return }
+        defer { node.state.withLock { _ = $0.sweptKeyspaces.remove(target) } }
         let covered = sinceSweep.writes
         let sweep = LeaseSweep(client: calls.client, operationsMax: backing.operationsMax)
-        guard let cost = try await sweep.run(now: node.now().milliseconds) else { return }
-        sweepCost = cost
-        sinceSweep = (sinceSweep.writes - covered, 0)
+        guard let result = try await sweep.run(now: node.now().milliseconds) else { return }
+        sweepCost = result.cost
+        sinceSweep = (sinceSweep.writes - covered + result.spared, 0)
     }
 
     /// The bytes that the cache may add.

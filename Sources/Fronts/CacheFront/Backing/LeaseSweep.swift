@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
@@ -11,8 +12,24 @@ internal import MartletKeyspaceModel
 /// markers with the fence, avoid it from then on. Only the marker's author revokes the lease, and only
 /// once, so a late request cannot hit a new lease with the same ID.
 struct LeaseSweep: Sendable {
+    struct Target: Hashable {
+        let tenant: TenantID
+        let keyspace: String
+    }
+
+    struct Result {
+        /// The calls that a sweep of the remaining leases takes.
+        let cost: Int
+
+        /// The unused leases that were too young to revoke.
+        let spared: Int
+    }
+
     /// Leases that end sooner than this are left to expire.
     private static let remainingMillisecondsMin: Int64 = 60_000
+
+    /// A younger lease may be waiting for its first key, whose commit would have to begin again.
+    private static let ageSecondsMin: Int64 = 5
     private static let batchMax = 64
 
     /// Each batch makes the keyspace's writers repeat a round.
@@ -21,13 +38,13 @@ struct LeaseSweep: Sendable {
     let client: any KeyspaceAPI
     let operationsMax: Int
 
-    /// Returns the cost of sweeping what remains, in calls; nil if another node's sweep got in the way.
-    func run(now: Int64) async throws -> Int? {
+    /// Returns nil if another node's sweep got in the way.
+    func run(now: Int64) async throws -> Result? {
         let all = try await client.call(LeaseLeasesRequest())
         let ids = all.leases.map(\.id).filter {
             ExpiryLease.deadline(of: $0) > now + Self.remainingMillisecondsMin
         }
-        var (cost, isComplete) = ((all.leases.count - ids.count) / Self.batchMax, true)
+        var (cost, spared, isComplete) = ((all.leases.count - ids.count) / Self.batchMax, 0, true)
         // A writer takes the next lease instead of a retired one, so neighbours are in different batches.
         for parity: Int64 in [0, 1] {
             var rest = ids.filter { $0 & 1 == parity }[...]
@@ -38,7 +55,9 @@ struct LeaseSweep: Sendable {
                 for lease in leases where !lease.keys.isEmpty {
                     cost += 1 + lease.keys.count / Self.batchMax
                 }
-                let unused = leases.filter { $0.ttl > 0 && $0.keys.isEmpty }.map(\.id)
+                let empty = leases.filter { $0.ttl > 0 && $0.keys.isEmpty }
+                let unused = empty.filter { $0.grantedTTL - $0.ttl >= Self.ageSecondsMin }.map(\.id)
+                spared += empty.count - unused.count
                 guard !unused.isEmpty else { continue }
                 // A batch that was cancelled halfway would leave its markers behind.
                 let revocation = Runtime.task { try await revoke(unused) }
@@ -46,7 +65,7 @@ struct LeaseSweep: Sendable {
                 try await Runtime.sleep(for: Self.pause)
             }
         }
-        return isComplete ? cost : nil
+        return isComplete ? Result(cost: cost, spared: spared) : nil
     }
 
     private static func marker(of id: Int64) -> ByteSlice {

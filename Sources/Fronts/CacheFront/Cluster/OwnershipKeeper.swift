@@ -177,15 +177,20 @@ final class OwnershipKeeper {
 
     private func ownChanges() -> [CacheChange] {
         let cluster = shard.controlPlane.cluster
-        let isBeingRemoved = cluster.image.isLeaving(shard.node)
+        let removal = cluster.image.leavingMembers.first { $0.id == shard.node }
         let wantsPartitions =
-            node.settings.holdsPartitions && !isBeingRemoved
+            node.settings.holdsPartitions && removal == nil
             && node.state.read { $0.stage != .leaving }
         guard wantsPartitions != isMember, cluster.commonLevel >= .services,
             cluster.image.member(shard.node) != nil
         else { return [] }
-        if isMember { return !isBeingRemoved || node.flushEarly() ? [.left(shard.node)] : [] }
+        if isMember { return removal.map(hasFlushed) ?? true ? [.left(shard.node)] : [] }
         return cluster.commonLevel < .scale || askMembersToFlush() ? [.joined(shard.node)] : []
+    }
+
+    /// Only a forced removal gives up the writes that cannot be flushed.
+    private func hasFlushed(for removal: LeavingMember) -> Bool {
+        node.flushEarly() && (removal.isForced || node.unflushedCount == 0)
     }
 
     /// Returns whether all members that are not silent have flushed.
