@@ -133,7 +133,7 @@ struct NodeRemoval {
                         cause: "replicas are still being copied, or write-back cache keys flushed; "
                             + "the cluster continues by itself",
                         fix: "keep all nodes running, and follow it with martlet cluster status; "
-                            + "martlet doctor names a flush that fails",
+                            + "to find a flush that fails, run martlet doctor",
                         exitCode: .timedOut
                     )
                 }
