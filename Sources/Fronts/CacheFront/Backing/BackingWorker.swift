@@ -151,8 +151,7 @@ actor BackingWorker {
     private func execute(_ jobs: [BackingJob], _ calls: KeyspaceCalls) async throws {
         var round = BackingRound(jobs, rule: backing.rule)
         coherence.beginRound(with: round.keys.keys)
-        round.delaysWrites =
-            round.isDelayable && (!jobs.contains(where: \.hasWrites) || mayDelay(round))
+        round.delaysWrites = mayDelay(round)
         do {
             if !round.delaysWrites, !buffer.writes.isEmpty {
                 try await flush(among: Set(round.keys.keys), calls)
@@ -182,6 +181,8 @@ actor BackingWorker {
     }
 
     private func mayDelay(_ round: BackingRound) -> Bool {
+        guard round.isDelayable else { return false }
+        guard round.jobs.contains(where: \.hasWrites) else { return true }
         let now = node.now().instant
         // A late joint commit would supersede a delayed write, while it fails after a committed one.
         return doubts(about: round).isEmpty

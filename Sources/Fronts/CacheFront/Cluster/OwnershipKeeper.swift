@@ -64,8 +64,7 @@ final class OwnershipKeeper {
             state.store.maintain(now: moment.milliseconds)
             return (state.leases.awaitedNodes, state.hasLease(at: moment))
         }
-        if hasLease { renewalsWithoutLease = 0 }
-        if !hasLease { flushedMembers = [] }
+        if hasLease { renewalsWithoutLease = 0 } else { flushedMembers = [] }
         if hasStalled(at: now) { leadingSince = nil }
         lastTick = now
         leadingSince = shard.servingTerm(.control) == nil ? nil : leadingSince ?? now
@@ -184,8 +183,12 @@ final class OwnershipKeeper {
         guard wantsPartitions != isMember, cluster.commonLevel >= .services,
             cluster.image.member(shard.node) != nil
         else { return [] }
-        if isMember { return removal.map(hasFlushed) ?? true ? [.left(shard.node)] : [] }
-        return cluster.commonLevel < .scale || askMembersToFlush() ? [.joined(shard.node)] : []
+        if isMember {
+            if let removal, !hasFlushed(for: removal) { return [] }
+            return [.left(shard.node)]
+        }
+        if cluster.commonLevel >= .scale, !askMembersToFlush() { return [] }
+        return [.joined(shard.node)]
     }
 
     /// Only a forced removal gives up the writes that cannot be flushed.
