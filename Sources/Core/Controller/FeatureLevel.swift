@@ -58,7 +58,10 @@ public struct FeatureLevel: Identifier {
     /// Keyspaces that sleep with leases, requests for elections, and balancing by load; it shares level 15.
     public static let scale = valueFiles
 
-    public static let newest = valueFiles
+    /// Deleted tenants in the trash, and the other commands of release 0.3.
+    public static let safeDefaults = FeatureLevel(16)
+
+    public static let newest = safeDefaults
 }
 
 extension MetadataImage {
