@@ -47,18 +47,19 @@ public struct OTLPSettings: Sendable, CustomStringConvertible {
 
     public var description: String { "OTLP to \(endpointLabel)" }
 
-    /// Returns the settings, or nil if tracing is off, and a warning for each ignored value.
+    /// Returns the settings, or nil if tracing is off.
     ///
     /// Unlike in an SDK, tracing is off by default: it needs an endpoint or `OTEL_TRACES_EXPORTER=otlp`.
     public static func read(
         from environment: [String: String]
-    ) -> (settings: OTLPSettings?, warnings: [OTLPWarning]) {
+    ) throws(InvalidOTelVariable) -> OTLPSettings? {
         var variables = OTelVariables(environment)
         var settings: OTLPSettings?
         if isEnabled(&variables), let endpoint = endpoint(&variables) {
             settings = OTLPSettings(endpoint, &variables)
         }
-        return (settings, variables.warnings)
+        if let failure = variables.failure { throw failure }
+        return settings
     }
 
     private init(_ url: String, _ variables: inout OTelVariables) {
@@ -101,14 +102,13 @@ public struct OTLPSettings: Sendable, CustomStringConvertible {
         let name = "OTEL_TRACES_EXPORTER"
         let exporters = (variables[name] ?? "").lowercased().split { $0 == "," || $0.isWhitespace }
         if exporters.contains(where: { $0 != "otlp" && $0 != "none" }) {
-            variables.warn(name, "ignoring an unsupported exporter: expected otlp or none")
+            variables.reject(name, expected: "otlp or none")
         }
         guard !exporters.contains("none") else { return false }
         return exporters.contains("otlp")
             || variables[variables.exporterVariable("ENDPOINT")] != nil
     }
 
-    /// An invalid endpoint turns tracing off, because the default would send spans somewhere unintended.
     private static func endpoint(_ variables: inout OTelVariables) -> String? {
         let name = variables.exporterVariable("ENDPOINT")
         let text = variables[name] ?? "http://localhost:4318"
@@ -117,10 +117,9 @@ public struct OTLPSettings: Sendable, CustomStringConvertible {
             url.host?.isEmpty == false, url.user == nil, url.password == nil,
             (1...65_535).contains(url.port ?? 80)
         else {
-            variables.warn(
+            variables.reject(
                 name,
-                "tracing is off because the endpoint is invalid: expected an http or https URL "
-                    + "without a user name, such as http://collector:4318"
+                expected: "an http or https URL without a user name, such as http://collector:4318"
             )
             return nil
         }

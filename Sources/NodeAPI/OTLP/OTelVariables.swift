@@ -1,18 +1,17 @@
 internal import MartletBytes
 
-/// A variable whose value was ignored; the message never repeats the value.
-public struct OTLPWarning: Sendable, Equatable {
+/// A variable with an invalid or unsupported value, which may be a secret and is not repeated.
+public struct InvalidOTelVariable: Error, Equatable {
     public var variable: String
-    public var message: String
+    public var expected: String
 }
 
 /// Reads the value types of OpenTelemetry's environment variables.
 ///
-/// As the specification requires, an empty value counts as unset, and an invalid one gives a warning and
-/// then counts as unset.
+/// As the specification requires, an empty value counts as unset. An invalid one is recorded in `failure`.
 struct OTelVariables {
     private let environment: [String: String]
-    private(set) var warnings: [OTLPWarning] = []
+    private(set) var failure: InvalidOTelVariable?
 
     init(_ environment: [String: String]) { self.environment = environment }
 
@@ -26,8 +25,8 @@ struct OTelVariables {
         return self[specific] == nil ? "OTEL_EXPORTER_OTLP_\(option)" : specific
     }
 
-    mutating func warn(_ name: String, _ message: String) {
-        warnings.append(OTLPWarning(variable: name, message: message))
+    mutating func reject(_ name: String, expected: String) {
+        failure = failure ?? InvalidOTelVariable(variable: name, expected: expected)
     }
 
     /// One of `choices`, in any case.
@@ -94,7 +93,7 @@ struct OTelVariables {
     ) -> Value? {
         guard let text = self[name] else { return nil }
         if let value = parser(text) { return value }
-        warn(name, "ignoring an invalid or unsupported value: expected \(expected)")
+        reject(name, expected: expected)
         return nil
     }
 

@@ -110,7 +110,8 @@ public final class Node: Sendable {
                     acceptsTokens: startup.tokens != nil,
                     diskReserveBytes: recovered.layout.reserveBytes
                 ),
-                isolation: isolation
+                isolation: isolation,
+                tracing: try configuration.startTracing(log: log)
             )
         } catch {
             recovered.close()

@@ -71,7 +71,8 @@ final class ShardHost: Sendable {
         tokens: OIDCVerifier?,
         tiering: TieringSettings,
         backupOptions: BackupJobs.Options,
-        isolation: PeerIsolation?
+        isolation: PeerIsolation?,
+        tracing: (shared: NodeTracing, exporter: OTLPExporter)?
     ) {
         (self.isolation, self.certificates) = (isolation, certificates)
         (self.configuration, self.founders) = (configuration, founders)
@@ -81,7 +82,6 @@ final class ShardHost: Sendable {
         group = MultiThreadedEventLoopGroup(numberOfThreads: storage.count, metricsDelegate: watch)
         let shards = group.makeIterator().enumerated().map { ShardLoop(ShardID($0), on: $1) }
         let tiering = health.observing(tiering)
-        let tracing = configuration.startTracing(log: log)
         (self.shards, exporter) = (shards, tracing?.exporter)
         let settings = configuration.runtimeSettings(verifying: tokens, tracing?.shared, log: log)
         let (backupMetrics, serviceMetrics) = (BackupMetrics(), ServiceMetrics())

@@ -1,7 +1,6 @@
 """Traces by OTLP and the slow-request log, with OpenTelemetry's SDK as the caller."""
 
 import json
-import re
 import time
 from contextlib import suppress
 from types import SimpleNamespace
@@ -312,10 +311,9 @@ def test_new_traces_are_sampled_by_ratio_and_callers_are_rate_limited(lone):
     node, collector = lone
     node.flags += ["--trace-rate-limit", "20"]
     node.env |= {"OTEL_TRACES_SAMPLER": "parentbased_traceidratio", "OTEL_TRACES_SAMPLER_ARG": "0.5"}
-    node.env |= {"OTEL_EXPORTER_OTLP_PROTOCOL": "grpc", "OTEL_SERVICE_NAME": "store"}
+    node.env |= {"OTEL_SERVICE_NAME": "store"}
     collector.start()
     client, kafka = node.cluster.start().etcd(), node.cluster.raw_kafka()
-    assert "OTEL_EXPORTER_OTLP_PROTOCOL" in node.log
 
     def sampled_metadata():
         kafka.call(MetadataRequest(version=4, topics=[]))
@@ -368,9 +366,8 @@ def test_the_last_spans_are_exported_at_shutdown(lone):
 def test_the_slow_request_log_needs_no_tracing(lone):
     node, collector = lone
     node.flags += ["--shards", "3", *EVERY_REQUEST_IS_SLOW]
-    node.env |= {"OTEL_EXPORTER_OTLP_CERTIFICATE": str(node.folder / "missing.pem")}
+    node.env |= {"OTEL_SDK_DISABLED": "true"}
     cluster = node.cluster.start()
-    assert re.search("tracing is off.*missing.pem", node.log)
     wait_until(lambda: cluster.cli("keyspace", "create", "own"), "a keyspace", ignore=AssertionError)
     auth = cluster.etcd(keyspace="own").auth
     wait_until(

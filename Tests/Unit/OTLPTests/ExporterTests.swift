@@ -50,7 +50,7 @@ struct ExporterTests {
             "OTEL_EXPORTER_OTLP_ENDPOINT": "http://collector.invalid",
             "OTEL_BSP_MAX_EXPORT_BATCH_SIZE": "4", "OTEL_BSP_SCHEDULE_DELAY": "3600000",
         ]
-        settings = try #require(OTLPSettings.read(from: variables).settings)
+        settings = try #require(try OTLPSettings.read(from: variables))
     }
 
     private func fill(_ queue: SpanQueue, spanCount: UInt64) {

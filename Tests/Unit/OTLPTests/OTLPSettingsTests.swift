@@ -8,11 +8,10 @@ struct OTLPSettingsTests {
     private static let endpoint = "OTEL_EXPORTER_OTLP_ENDPOINT"
     private static let tracesEndpoint = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
 
-    /// The settings with an endpoint, and the variables that were warned about.
-    private func read(_ variables: [String: String]) throws -> (OTLPSettings, warned: [String]) {
+    /// The settings with an endpoint.
+    private func read(_ variables: [String: String]) throws -> OTLPSettings {
         let base = [Self.endpoint: "http://collector.invalid:4318"]
-        let (settings, warnings) = OTLPSettings.read(from: base.merging(variables) { $1 })
-        return (try #require(settings), warnings.map(\.variable))
+        return try #require(try OTLPSettings.read(from: base.merging(variables) { $1 }))
     }
 
     @Test(arguments: [
@@ -21,9 +20,8 @@ struct OTLPSettingsTests {
         [endpoint: "http://a", "OTEL_SDK_DISABLED": "TRUE"],
         [endpoint: "http://a", "OTEL_TRACES_EXPORTER": "none"],
     ])
-    func tracingIsOffUnlessItIsAskedFor(_ variables: [String: String]) {
-        let (settings, warnings) = OTLPSettings.read(from: variables)
-        #expect(settings == nil && warnings == [])
+    func tracingIsOffUnlessItIsAskedFor(_ variables: [String: String]) throws {
+        #expect(try OTLPSettings.read(from: variables) == nil)
     }
 
     @Test(arguments: [
@@ -35,23 +33,19 @@ struct OTLPSettingsTests {
         ([endpoint: "http://a", tracesEndpoint: ""], "http://a/v1/traces"),
         ([tracesEndpoint: "http://b/spans"], "http://b/spans"),
     ])
-    func onlyTheGeneralEndpointGetsAPath(_ variables: [String: String], _ url: String) {
-        #expect(OTLPSettings.read(from: variables).settings?.endpoint == url)
+    func onlyTheGeneralEndpointGetsAPath(_ variables: [String: String], _ url: String) throws {
+        #expect(try OTLPSettings.read(from: variables)?.endpoint == url)
     }
 
     @Test(arguments: [
         "collector:4318", "grpc://a", "http://", "http://a:99999", "http://a b", "http+unix://a",
         "https://user:secret@a",
     ])
-    func anInvalidEndpointTurnsTracingOff(_ url: String) {
-        let (settings, warnings) = OTLPSettings.read(from: [Self.endpoint: url])
-        #expect(settings == nil && warnings.map(\.variable) == [Self.endpoint])
-        #expect(!"\(warnings)".contains("secret"))
-    }
+    func anInvalidEndpointIsRejected(_ url: String) { anInvalidValueIsRejected(Self.endpoint, url) }
 
     @Test func theDefaultsAreThoseOfTheSpecification() throws {
-        let (settings, warned) = try read([:])
-        #expect(warned == [] && settings.encoding == .protobuf && !settings.usesGzip)
+        let settings = try read([:])
+        #expect(settings.encoding == .protobuf && !settings.usesGzip)
         #expect(settings.sampler == TraceSampler(ratio: 1, followsParent: true))
         #expect(settings.requestTimeout == .seconds(10) && settings.exportTimeout == .seconds(30))
         #expect(settings.scheduleDelay == .seconds(5))
@@ -59,14 +53,14 @@ struct OTLPSettingsTests {
     }
 
     @Test func theVariablesForTracesTakePrecedence() throws {
-        let (settings, warned) = try read([
+        let settings = try read([
             "OTEL_EXPORTER_OTLP_PROTOCOL": "grpc",
             "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL": "http/json",
             "OTEL_EXPORTER_OTLP_TIMEOUT": "1", "OTEL_EXPORTER_OTLP_TRACES_TIMEOUT": "0",
             "OTEL_EXPORTER_OTLP_COMPRESSION": "GZIP", "OTEL_EXPORTER_OTLP_CERTIFICATE": "ca.pem",
             "OTEL_BSP_MAX_QUEUE_SIZE": "100", "OTEL_BSP_SCHEDULE_DELAY": "0",
         ])
-        #expect(warned == [] && settings.encoding == .json && settings.usesGzip)
+        #expect(settings.encoding == .json && settings.usesGzip)
         #expect(
             settings.requestTimeout > .seconds(86_400) && settings.authorityFile?.path == "ca.pem"
         )
@@ -83,23 +77,19 @@ struct OTLPSettingsTests {
         ("OTEL_EXPORTER_OTLP_HEADERS", "a=1,Authorization: Bearer secret"),
         ("OTEL_EXPORTER_OTLP_HEADERS", "a=secret%0D%0Ab: c"),
         ("OTEL_EXPORTER_OTLP_HEADERS", "content-length=1"),
+        ("OTEL_TRACES_SAMPLER_ARG", "nan"), ("OTEL_TRACES_SAMPLER_ARG", "1.5"),
     ])
-    func anInvalidValueCountsAsUnset(_ name: String, _ value: String) throws {
-        let (settings, warned) = try read([name: value])
-        let fields = { (settings: OTLPSettings) in
-            Mirror(reflecting: settings).children.map { "\($0.value)" }
+    func anInvalidValueIsRejected(_ name: String, _ value: String) {
+        let error = #expect(throws: InvalidOTelVariable.self) {
+            try read(["OTEL_TRACES_SAMPLER": "traceidratio"].merging([name: value]) { $1 })
         }
-        #expect(warned == [name])
-        #expect(fields(settings) == fields(try read([:]).0))
-        let warnings = OTLPSettings.read(from: [Self.endpoint: "http://a", name: value]).warnings
-        #expect(!"\(warnings)".contains("secret"))
+        #expect(error?.variable == name && error?.expected.contains("secret") == false)
     }
 
     @Test(arguments: [
         ("always_on", "0.5", 1.0, false), ("always_off", "", 0.0, false),
         ("traceidratio", "0.25", 0.25, false), ("parentbased_traceidratio", "1e-2", 0.01, true),
-        ("parentbased_always_off", "", 0.0, true), ("parentbased_traceidratio", "nan", 1.0, true),
-        ("traceidratio", "1.5", 1.0, false),
+        ("parentbased_always_off", "", 0.0, true),
     ])
     func theSamplerHasARatio(
         _ name: String,
@@ -109,20 +99,20 @@ struct OTLPSettingsTests {
     )
         throws
     {
-        let (settings, _) = try read([
+        let settings = try read([
             "OTEL_TRACES_SAMPLER": name, "OTEL_TRACES_SAMPLER_ARG": argument,
         ])
         #expect(settings.sampler == TraceSampler(ratio: ratio, followsParent: follows))
     }
 
     @Test func listsArePercentDecodedAndSecretsAreNotDescribed() throws {
-        let (settings, warned) = try read([
+        let settings = try read([
             Self.endpoint: "http://a/?key=secret",
             "OTEL_EXPORTER_OTLP_HEADERS": " authorization = Basic%20secret== , x-a=b+c d,",
             "OTEL_RESOURCE_ATTRIBUTES": "service.name=lost,zone=a%2Cb,service.version=9",
             "OTEL_SERVICE_NAME": "store",
         ])
-        #expect(warned == [] && !"\(settings)".contains("secret"))
+        #expect(!"\(settings)".contains("secret"))
         #expect(
             settings.headers.map { "\($0.key): \($0.value)" } == [
                 "authorization: Basic secret==", "x-a: b+c d",

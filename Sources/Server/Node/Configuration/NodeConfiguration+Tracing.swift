@@ -9,12 +9,15 @@ internal import NIOSSL
 
 extension NodeConfiguration {
     /// Starts to export spans if the `OTEL_*` variables ask for it.
-    ///
-    /// Invalid variables and unreadable files are logged, and never stop the node.
-    func startTracing(log: Log) -> (shared: NodeTracing, exporter: OTLPExporter)? {
-        let (settings, warnings) = OTLPSettings.read(from: ProcessInfo.processInfo.environment)
-        for warning in warnings {
-            log.tell(LogRecord(.warn, warning.message, [.text("setting", warning.variable)]))
+    func startTracing(log: Log) throws(CLIError) -> (shared: NodeTracing, exporter: OTLPExporter)? {
+        let settings: OTLPSettings?
+        do {
+            settings = try OTLPSettings.read(from: ProcessInfo.processInfo.environment)
+        } catch {
+            throw Self.tracingError(
+                "invalid \(error.variable)",
+                cause: "expected \(error.expected)"
+            )
         }
         guard let settings else { return nil }
         let resource = [
@@ -32,10 +35,7 @@ extension NodeConfiguration {
                 log: log
             )
         } catch {
-            let reason = "\(error)"
-            let message = "tracing is off because its TLS files or its proxy cannot be used"
-            log.tell(LogRecord(.warn, message, [.text("reason", reason)]))
-            return nil
+            throw error as? CLIError ?? Self.tracingError("cannot export traces", cause: "\(error)")
         }
         log.tell(LogRecord(.info, "tracing is on", [.text("endpoint", settings.endpointLabel)]))
         let shared = NodeTracing(
@@ -44,6 +44,11 @@ extension NodeConfiguration {
             requestsPerSecond: tracedRequestsPerSecond
         )
         return (shared, exporter)
+    }
+
+    private static func tracingError(_ failure: String, cause: String) -> CLIError {
+        let fix = "correct it, or set OTEL_SDK_DISABLED=true if it is meant for another program"
+        return CLIError(failure: failure, cause: cause, fix: fix)
     }
 }
 
