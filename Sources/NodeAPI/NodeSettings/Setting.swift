@@ -47,7 +47,7 @@ public struct Setting: Sendable, Hashable {
         oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcTokenFile, oidcUserClaim,
         oidcTenantClaim, oidcGroupsClaim,
         encryptionKeyFile, vaultAddress, vaultKey, vaultTokenFile, vaultCA, vaultNamespace,
-        vaultAuth, vaultAuthMount, vaultRole, vaultSecretFile,
+        vaultAuth, vaultAuthMount, vaultRole, vaultSecretFile, joinUnencrypted,
         objectStore, objectStoreEndpoint, objectStoreRegion, objectStoreAddressing, objectStoreCA,
         objectStoreCredentials, objectStoreAuth,
         dnsDomain, resolveDomains,
@@ -55,7 +55,7 @@ public struct Setting: Sendable, Hashable {
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
         heartbeat, electionTimeout, shards, memory, recordMemory, valueCache, cacheMemory,
         cacheEviction,
-        diskReserve, eraseAfter, usageInterval,
+        diskReserve, unsafeFileSystem, eraseAfter, usageInterval,
         metricsMaxNames, metricsPublicNames, logLevel, logFormat, slowRequestThreshold,
         traceRateLimit,
     ]
@@ -310,6 +310,13 @@ public struct Setting: Sendable, Hashable {
         "file",
         "Encrypt the data directory, and wrap its data keys with the 256-bit key in this file."
     )
+    static let joinUnencrypted = Setting(
+        "join-unencrypted",
+        "",
+        arity: .boolean,
+        default: "false",
+        "Join without an encryption key, although other nodes encrypt their data."
+    )
     static let vaultAddress = Setting(
         "encryption-vault-address",
         "url",
@@ -415,6 +422,13 @@ public struct Setting: Sendable, Hashable {
         "disk-reserve-bytes",
         "size",
         "Free disk space that topics may not use. By default a fifth of the disk, up to 1 GiB."
+    )
+    static let unsafeFileSystem = Setting(
+        "unsafe-file-system",
+        "",
+        arity: .boolean,
+        default: "false",
+        "Keep the data on NFS, SMB, 9p or FUSE, which can lose synced writes. --dev implies it."
     )
     static let eraseAfter = Setting(
         "erase-after",

@@ -84,6 +84,12 @@ public struct NodeConfiguration: Sendable {
     /// The cluster's Kafka authentication modes when this node joined it, from now or from `node.json`.
     public var inheritedKafkaAuth: KafkaAuthModes?
 
+    /// Whether the node may join a cluster that encrypts its data, although it has no key.
+    public var joinsUnencrypted = false
+
+    /// Whether the data directory may be on a file system whose syncs are unreliable.
+    public var acceptsUnsafeFileSystem = false
+
     /// Nil unless the node accepts OIDC tokens.
     public var oidc: OIDCSettings?
 

@@ -47,6 +47,9 @@ extension Settings {
         let stores = [node.sharedObjectStore, node.ownBackupStore]
         try ObjectStoreSettings.checkBucketSettings(self, areUsedBy: stores)
         node.wrappingKey = try wrappingKeySource()
+        node.joinsUnencrypted = try self[.joinUnencrypted]?.boolean() ?? false
+        node.acceptsUnsafeFileSystem =
+            try self[.unsafeFileSystem]?.boolean() ?? (style == .development)
         node.historyRetention = try historyRetention()
         node.progressNanoseconds = try progressNanoseconds()
         node.kafkaSessionNanoseconds =

@@ -21,7 +21,52 @@ struct ClusterJoin {
     private static let retryPeriod = Duration.seconds(3)
     private static let retryInterval = Duration.milliseconds(500)
 
+    /// What an encrypted node adds to its Kafka authentication modes, in the syntax of an open listener.
+    private static let encryptionMark = "/encrypted=none"
+
+    /// What a member tells the nodes that join.
+    static func settings(of node: NodeConfiguration) -> String {
+        let mark = node.wrappingKey == nil ? "" : "," + encryptionMark
+        return KafkaAuthModes(of: node).text + mark
+    }
+
     func admission() async throws(CLIError) -> JoinResponse { try await retrying(attempt) }
+
+    /// Fails if this node would store in plain text what another member encrypts.
+    func checkEncryption(of admission: JoinResponse) async throws(CLIError) {
+        guard node.wrappingKey == nil, !node.joinsUnencrypted, !admission.peers.isEmpty else {
+            return
+        }
+        let settings = try await retrying { () async throws(CLIError) in
+            try Self.settings(in: await ask(admission.peers.map(\.address)), of: admission.cluster)
+        }
+        guard settings.contains(Self.encryptionMark) else { return }
+        throw CLIError(
+            failure: "this node has no encryption key, but the cluster encrypts its data",
+            cause: "it would store the cluster's data in plain text",
+            fix: "set --encryption-key-file or --encryption-vault-key, or --join-unencrypted"
+        )
+    }
+
+    /// Fails if no member has answered, because guessing could expose the cluster.
+    private static func settings(
+        in replies: [Reply],
+        of cluster: ClusterID
+    ) throws(CLIError) -> [String] {
+        let answers = replies.compactMap { try? $0.result.get() }.filter { $0.cluster == cluster }
+        guard !answers.isEmpty || replies.contains(where: { $0.result == .failure(.unsupported) })
+        else { throw unknownSettings(replies) }
+        return answers.flatMap { $0.inheritedSettings.split(separator: ",").map(String.init) }
+    }
+
+    private static func unknownSettings(_ replies: [Reply]) -> CLIError {
+        CLIError(
+            failure: "cannot get the security settings from the other nodes",
+            cause: replies.map(problem).joined(separator: "; "),
+            fix: "check that their peer ports are reachable, and that all nodes use the same "
+                + "peer CA or none"
+        )
+    }
 
     /// Asks the other members how their Kafka listeners authenticate; nil if none reports a mode.
     func kafkaAuthModes(of admission: JoinResponse) async throws(CLIError) -> KafkaAuthModes? {
@@ -35,22 +80,13 @@ struct ClusterJoin {
         return try await retrying(query)
     }
 
-    /// Fails if no member has answered, because guessing could open the cluster to anonymous clients.
     func kafkaAuthModes(
         from replies: [Reply],
         of cluster: ClusterID
     ) throws(CLIError) -> KafkaAuthModes? {
-        let answers = replies.compactMap { try? $0.result.get() }.filter { $0.cluster == cluster }
-        let isAnswered =
-            !answers.isEmpty || replies.contains { $0.result == .failure(.unsupported) }
-        let text = answers.map(\.inheritedSettings).joined(separator: ",")
-        guard isAnswered, let modes = KafkaAuthModes(text) else {
-            throw CLIError(
-                failure: "cannot get the Kafka authentication mode from the other nodes",
-                cause: replies.map(Self.problem).joined(separator: "; "),
-                fix: "check that their peer ports are reachable, and that all nodes use the same "
-                    + "peer CA or none; or set --kafka-auth"
-            )
+        let items = try Self.settings(in: replies, of: cluster).filter { $0 != Self.encryptionMark }
+        guard let modes = KafkaAuthModes(items.joined(separator: ",")) else {
+            throw Self.unknownSettings(replies)
         }
         return modes.text.isEmpty ? nil : modes
     }

@@ -31,7 +31,7 @@ extension PeerTransport {
         settings.hasClusterToken = configuration.token != nil
         settings.advertisedHost = configuration.peerAdvertised?.host
         settings.connectionsMax = Descriptors.budget.peerConnections
-        settings.inheritedSettings = KafkaAuthModes(of: configuration).text
+        settings.inheritedSettings = ClusterJoin.settings(of: configuration)
         settings.roster = { home.loop.submit { home.runtime.roster } }
         return PeerTransport(
             settings,

@@ -8,8 +8,10 @@ extension DataDirectory {
         shards: ShardRequest,
         keys: DirectoryKeys?
     ) throws(CLIError) -> DataDirectory {
+        let directory: DataDirectory
+        let risk: RiskyFileSystem?
         do throws(DataDirectoryError) {
-            let directory = try open(
+            directory = try open(
                 configuration.dataDirectory,
                 cluster: { configuration.cluster(from: $0) },
                 node: configuration.id,
@@ -22,15 +24,23 @@ extension DataDirectory {
                 keys: keys
             )
             let log = configuration.log.open(node: configuration.name)
-            for warning in try directory.warnings() { log.tell(warning) }
-            return directory
+            risk = try RiskyFileSystem(of: directory.path)
+            for warning in try directory.warnings(on: risk) { log.tell(warning) }
         } catch {
             throw error.complaint
         }
+        if case .unreliableSync(let name) = risk, !configuration.acceptsUnsafeFileSystem {
+            throw CLIError(
+                failure: "\(directory.path) is on an unsupported file system",
+                cause: "on \(name), a sync can succeed although acknowledged writes were lost",
+                fix: "use a local ext4 or XFS file system, or accept that with --unsafe-file-system"
+            )
+        }
+        return directory
     }
 
     /// What does not stop the node, but suggests that this is not the directory the operator meant.
-    private func warnings() throws(DataDirectoryError) -> [LogRecord] {
+    private func warnings(on risk: RiskyFileSystem?) throws(DataDirectoryError) -> [LogRecord] {
         var warnings: [LogRecord] = []
         func warn(_ message: String, _ fields: LogRecord.Field...) {
             warnings.append(LogRecord(.warn, message, fields))
@@ -48,18 +58,11 @@ extension DataDirectory {
                 .text("path", path)
             )
         }
-        switch try RiskyFileSystem(of: path) {
-        case .memory(let name):
+        if case .memory(let name) = risk {
             warn(
                 "the data directory is in memory and will not survive a reboot",
                 .text("file_system", name)
             )
-        case .unreliableSync(let name):
-            warn(
-                "the data directory is on an unsupported file system, which can lose synced writes",
-                .text("file_system", name)
-            )
-        case nil: break
         }
         return warnings
     }
