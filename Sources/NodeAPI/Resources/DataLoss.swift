@@ -1,4 +1,5 @@
 public import MartletClientCore
+internal import MartletController
 internal import MartletKafkaWire
 internal import MartletUserInput
 
@@ -49,11 +50,11 @@ public enum DataLoss {
         to new: String?
     ) -> [String] {
         let milliseconds = [old, new].map {
-            $0.flatMap { Int64(SettingUnit.plain($0, of: name)) } ?? 0
+            $0.flatMap { Int64(SettingUnit.plain($0, of: name)) } ?? Trash.defaultRetention
         }
-        guard name == "trash.retention.ms", milliseconds[1] < milliseconds[0] else { return [] }
+        guard name == Trash.retentionSetting, milliseconds[1] < milliseconds[0] else { return [] }
         return [
-            "topics and keyspaces deleted from now on can be restored for a shorter time, or not at all"
+            "what is deleted from now on can be restored for a shorter time, or not at all"
         ]
     }
 

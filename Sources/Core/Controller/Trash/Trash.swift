@@ -54,6 +54,9 @@ public struct Trash: Sendable, Equatable {
     /// The cluster setting for how long deletions are kept; 0 makes them permanent.
     public static let retentionSetting = "trash.retention.ms"
 
+    /// A day, in milliseconds.
+    public static let defaultRetention: Int64 = 86_400_000
+
     /// No valid name of a topic or keyspace contains it.
     public static let marker = UInt8(ascii: "~")
 
@@ -132,7 +135,9 @@ extension KeyspaceRecord {
 extension MetadataImage {
     /// How many milliseconds a deletion stays recoverable; nil if it is permanent.
     public var trashRetention: Int64? {
-        clusterSetting(Trash.retentionSetting).flatMap { Int64($0) }.flatMap { $0 > 0 ? $0 : nil }
+        guard level ?? .first >= .integrity else { return nil }
+        let chosen = clusterSetting(Trash.retentionSetting).flatMap { Int64($0) }
+        return chosen == 0 ? nil : chosen ?? Trash.defaultRetention
     }
 
     /// The topics whose `pinnedKey` is set, sorted by it.

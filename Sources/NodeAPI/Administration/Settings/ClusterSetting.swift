@@ -71,10 +71,10 @@ extension ClusterSetting {
     static let trashRetention = ClusterSetting(
         name: Trash.retentionSetting,
         kind: .long,
-        defaultValue: "0",
+        defaultValue: "\(Trash.defaultRetention)",
         documentation:
-            "How long a deleted topic or keyspace can be restored; 0 makes deletions permanent. A "
-            + "change applies to later deletions.",
+            "How long a deleted topic, keyspace or tenant can be restored; 0 makes deletions "
+            + "permanent. A change applies to later deletions.",
         rule: number(0...ControllerLimits.trashRetentionMax)
     )
 
