@@ -15,7 +15,7 @@ PROGRAMS := .build-$(BUILD)/release
 UNDER_TEST := MARTLET='$(CURDIR)/.build-$(BUILD)/bin/martlet'
 
 # The release that `make upgrade` starts from. It is built once, unless RELEASED_MARTLET names its binary.
-export RELEASED_COMMIT ?= 43ebeced
+export RELEASED_COMMIT ?= 8a5c8530
 RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
 VERSION = $(shell sed -n 's/^version: //p' Deploy/helm/martlet/Chart.yaml)

@@ -9,12 +9,13 @@ import grpc
 import pytest
 
 from fixtures import fragments
-from harness import MARTLET, PASSWORD, create_topic, produce, run, wait_until
+from harness import MARTLET, PASSWORD, create_topic, produce, rpc, run, wait_until
 from harness.kafka import ask_leader
 from harness.values import hash_of, value_files
 from released import (
     FIRST,
     FOLDER,
+    FOURTH,
     LAST,
     SECOND,
     THIRD,
@@ -25,6 +26,7 @@ from released import (
     stored_cluster,
     unpack,
 )
+from released import values as stored
 from released.services import values
 from released.state import PREFIXES
 
@@ -32,7 +34,7 @@ pytestmark = pytest.mark.timeout(600)
 
 DAY = 86_400_000
 since_the_second_release = pytest.mark.parametrize(
-    "commit", [pytest.param(SECOND, marks=pytest.mark.long), LAST]
+    "commit", [*(pytest.param(commit, marks=pytest.mark.long) for commit in (SECOND, THIRD)), LAST]
 )
 
 
@@ -46,7 +48,7 @@ def test_data_directories_of_the_first_release_open_whole(make_cluster, size):
     check_state(stored_cluster(make_cluster, FIRST, size).start(), manifest(FIRST, size)["state"])
 
 
-@pytest.mark.parametrize("commit", [FIRST, pytest.param(LAST, marks=pytest.mark.long)])
+@pytest.mark.parametrize("commit", [FIRST, pytest.param(THIRD, marks=pytest.mark.long)])
 def test_keyspaces_migrate_to_value_files_in_place(make_cluster, commit):
     size, flags = 1 if commit == FIRST else 3, ["--value-cache-bytes", "1KiB"]
     cluster = stored_cluster(make_cluster, commit, size, client_certs=commit != FIRST, flags=flags)
@@ -146,7 +148,7 @@ def check_retention_keeps_unset_timestamps(cluster, expected):
     assert {topic: state.read_records(cluster, topic) for topic in topics} == topics
 
 
-@pytest.mark.parametrize(("commit", "size"), [(FIRST, 1), (FIRST, 3), (SECOND, 1), (LAST, 1)])
+@pytest.mark.parametrize(("commit", "size"), [(FIRST, 1), (FIRST, 3), (SECOND, 1), (THIRD, 1), (LAST, 1)])
 def test_a_keyspace_backup_restores(make_cluster, commit, size):
     cluster = make_cluster(size, start=False)
     for node in cluster.nodes:
@@ -235,3 +237,30 @@ def test_a_snapshot_in_fragments_opens_whole(make_cluster):
     name = fragments.GROUP
     group = ask_leader(cluster, lambda admin: admin.describe_consumer_groups([name])[name].result(60))
     assert len(group.members) == fragments.MEMBER_COUNT
+
+
+def test_value_files_durable_rows_and_the_trash_open_whole(make_cluster):
+    cluster = make_cluster(1, start=False)
+    node = stored.prepare(cluster)
+    unpack("values", cluster.folder, FOURTH)
+    node.env["MARTLET_SHARDS"] = ""
+    cluster.start()
+    assert stored.read_keys(cluster) == stored.KEYS
+    assert stored.read_rows(node) == stored.ROWS
+    lease = cluster.etcd().lease.LeaseTimeToLive(rpc.LeaseTimeToLiveRequest(ID=stored.LEASE, keys=True))
+    assert lease.keys == [b"leased"] and stored.LEASE_SECONDS - 600 < lease.TTL <= stored.LEASE_SECONDS
+    cluster.cli("trash", "restore", "deleted", "--yes")
+    assert values(cluster, "deleted") == [b"kept"]
+    assert values(cluster, "cold") == [b"tiered"]
+
+
+def test_a_backup_with_runs_of_versions_and_durable_rows_restores(make_cluster):
+    cluster = make_cluster(1, start=False)
+    node = stored.prepare(cluster)
+    unpack("values", cluster.folder, FOURTH)
+    shutil.rmtree(node.data)
+    cluster.start()
+    cluster.cli("backup", "restore", "latest", "--timeout", "60")
+    assert stored.read_keys(cluster) == stored.KEYS
+    assert stored.read_rows(node) == stored.ROWS
+    assert values(cluster, "cold") == [b"tiered"]

@@ -36,9 +36,9 @@ def levels(cluster):
 
 
 def wait_for_commits(cluster):
-    """The new `cluster status` works among nodes of 0.1.0, which report no commit."""
+    """The new `cluster status` works among older nodes. Those of 0.1.0 report no commit."""
     _, *words = cluster.cli_command("cluster", "status", "-o", "json")
-    expected = {node.name: node.binary == MARTLET for node in cluster.nodes}
+    expected = {node.name: node.binary == MARTLET or FEATURE_LEVELS[COMMIT] >= 15 for node in cluster.nodes}
 
     def has_commit():
         rows = json.loads(run(MARTLET, *words, env={"MARTLET_PASSWORD": PASSWORD}).stdout)

@@ -5,9 +5,9 @@ import tarfile
 from pathlib import Path
 
 FOLDER = Path(__file__).parent
-FIRST, SECOND, THIRD = "5426670", "541b814f", "43ebeced"
-LAST = THIRD
-FEATURE_LEVELS = {FIRST: 5, SECOND: 10, THIRD: 13}
+FIRST, SECOND, THIRD, FOURTH = "5426670", "541b814f", "43ebeced", "8a5c8530"
+LAST = FOURTH
+FEATURE_LEVELS = {FIRST: 5, SECOND: 10, THIRD: 13, FOURTH: 15}
 
 
 def manifest(commit, size=3):

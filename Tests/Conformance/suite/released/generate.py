@@ -1,6 +1,6 @@
 """Writes the fixtures of a release. From the suite's folder:
 
-    MARTLET=/path/to/released/martlet python -m released.generate released/COMMIT [nodes|sharded|encrypted]
+    MARTLET=/path/to/released/martlet python -m released.generate released/COMMIT [PART…]
 
 In `nodes`, every kind of state is written twice: once before enough filler to move it into snapshots and
 segments, and once afterwards, so that it is replayed from the journal. The nodes have one or two shards,
@@ -16,7 +16,7 @@ from pathlib import Path
 from harness import Cluster, create_topic, free_port, produce, wait_until
 from harness.mounts import small_disk, use_small_disk
 
-from . import encrypted, pack, services, sharded, state
+from . import encrypted, pack, services, sharded, state, values
 
 FILLER_PARTITIONS = 6
 # With more than two, the first shard has no partitions, so the filler would not reach its journal.
@@ -76,7 +76,12 @@ def nodes(folder, output):
 def main(output, *parts):
     output = Path(output).absolute()
     output.mkdir(exist_ok=True)
-    generators = {"nodes": nodes, "sharded": sharded.generate, "encrypted": encrypted.generate}
+    generators = {
+        "nodes": nodes,
+        "sharded": sharded.generate,
+        "encrypted": encrypted.generate,
+        "values": values.generate,
+    }
     for part in parts or generators:
         with tempfile.TemporaryDirectory() as folder:
             generators[part](Path(folder), output)

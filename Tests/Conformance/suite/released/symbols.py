@@ -12,7 +12,7 @@ from pathlib import Path
 from harness import run
 from harness.system import PROGRAMS
 
-LIBRARIES = ("MartletClient", "MartletQuery", "MartletResilience", "MartletTesting")
+LIBRARIES = ("MartletClient", "MartletCoordination", "MartletQuery", "MartletResilience", "MartletTesting")
 DEFAULT = " = default"
 # The compiler infers these, and which of them it lists depends on its version.
 IMPLICIT_PROTOCOLS = {"BitwiseCopyable", "Copyable", "Escapable", "SendableMetatype"}
