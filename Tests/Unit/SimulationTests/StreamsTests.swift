@@ -24,6 +24,11 @@ import Testing
         #expect(ClusterSimulation.run(SimulationOptions(tieringSeed: 10_029)).violation == nil)
     }
 
+    /// In this seed, a transaction ends between two disk reads of a search by time.
+    @Test func aSearchByTimeDoesNotSkipARecordThatBecomesVisible() {
+        #expect(ClusterSimulation.run(SimulationOptions(streamsSeed: 870_105)).violation == nil)
+    }
+
     @Test func aSeedWithStreamsReplaysExactly() {
         var options = SimulationOptions(streamsSeed: 8_001)
         options.faultSeconds = 2

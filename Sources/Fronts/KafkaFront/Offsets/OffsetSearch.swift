@@ -119,12 +119,11 @@ final class OffsetSearch: RequestHandler {
         return isAccepted
     }
 
-    /// A record that is not in a batch from disk can only be after it.
     private func finish(_ lookup: TimestampLookup, _ found: TimestampedOffset?, for search: Search)
     {
-        guard found == nil, let batch = lookup.coldBatch else {
+        guard found == nil, let next = lookup.nextOffset else {
             return search.completion(.success(found))
         }
-        readBatch(from: batch.lastOffset.next, for: search)
+        readBatch(from: next, for: search)
     }
 }

@@ -9,7 +9,7 @@ struct TimestampLookup: Sendable {
     private let isolation: Isolation
 
     /// A batch from disk, which is searched before the records in memory.
-    let coldBatch: StoredBatch?
+    private let coldBatch: StoredBatch?
 
     init(
         _ partition: Partition,
@@ -46,6 +46,16 @@ struct TimestampLookup: Sendable {
             return warm
         case (nil, _): return recordInMemory
         }
+    }
+
+    /// Where a search without a result continues; nil if it has covered every visible record.
+    ///
+    /// A batch that an open transaction hides ends the search, because it may be visible at the next read.
+    var nextOffset: Offset? {
+        guard let coldBatch, coldBatch.baseOffset < partition.end(for: isolation) else {
+            return nil
+        }
+        return coldBatch.lastOffset.next
     }
 
     private var start: Offset { partition.memoryStartOffset }
