@@ -78,6 +78,17 @@ extension PlacedCluster {
         #expect(cluster.loads(rates) == [5 * hot, 5 * hot, 5 * hot])
     }
 
+    @Test(arguments: 0..<6)
+    func aStallWhileAnEvenLoadBeginsMovesNothing(stalledFrom start: Int) {
+        var cluster = PlacedCluster("---", partitions: 9)
+        let (even, stalled) = (cluster.heat { _ in true }, cluster.heat { $0[0] != NodeID(1) })
+        let loads =
+            Array(repeating: [], count: LoadHistory.windowIntervals)
+            + Array(repeating: even, count: start) + [stalled, stalled]
+            + Array(repeating: even, count: LoadHistory.windowIntervals)
+        for rates in loads { #expect(cluster.run(1) { _ in rates } == []) }
+    }
+
     @Test func leadershipReturnsThroughAThirdNode() {
         var cluster = PlacedCluster("-----")
         let ring: [[UInt64]] = [[1, 2, 3], [2, 3, 4], [3, 4, 5], [4, 5, 1], [5, 1, 2]]

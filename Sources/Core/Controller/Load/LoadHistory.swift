@@ -54,12 +54,22 @@ public struct LoadHistory: Sendable, Equatable {
 
     func isBackingOff(_ node: NodeID) -> Bool { backoff.isPaused(node, at: intervalCount) }
 
+    /// The intervals with at least half of the cluster's median traffic, which are most of them.
+    ///
+    /// Those from before a load began would use up the median's tolerance for lost reports and stalls.
+    private var busyIntervals: [[[GroupRate]]] {
+        let totals = window.map { $0.joined().reduce(0) { $0 + $1.total } }
+        let threshold = totals.sorted()[totals.count / 2] / 2
+        return zip(window, totals).filter { $1 >= threshold }.map(\.0)
+    }
+
     /// The median rates that are not zero, sorted by group.
     public var sustainedRates: [GroupRate] {
         guard hasLoad else { return [] }
-        let idle = window.map { _ in (written: 0, fetched: 0) }
+        let intervals = busyIntervals
+        let idle = intervals.map { _ in (written: 0, fetched: 0) }
         var seriesByGroup: [GroupID: [(written: Int, fetched: Int)]] = [:]
-        for (interval, shards) in window.enumerated() {
+        for (interval, shards) in intervals.enumerated() {
             for rate in shards.joined() {
                 seriesByGroup[rate.group, default: idle][interval].written += rate.written
                 seriesByGroup[rate.group, default: idle][interval].fetched += rate.fetched
