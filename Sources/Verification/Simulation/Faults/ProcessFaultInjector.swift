@@ -42,7 +42,8 @@ final class ProcessFaultInjector: SimulationComponent {
         guard node.isRunning else { return }
         log("node \(node.id) is paused for \(duration / 1_000_000) ms")
         mark(.paused)
-        node.pausedUntil = now + duration
+        // The events that wait for the node are not moved forward when the faults end.
+        node.pausedUntil = min(now + duration, options.faultSeconds * 1_000_000_000)
         node.resumesInOrder = faultRandom.happens(permille: 500)
     }
 

@@ -187,7 +187,9 @@ final class KeyValueWorkload: SimulationComponent, Workload {
             log("client \(client.number) receives \(failure)")
             let outcome = OperationOutcome(failure, at: now)
             // A full disk and an exceeded quota are the same error.
-            let mayBeFull = options.has(.diskFull) || options.has(.spaceErrors)
+            let mayBeFull =
+                options.has(.diskFull) || options.has(.spaceErrors)
+                || options.shard.diskReserveBytes > 0
             if case .rejected(.noSpace, _) = outcome, mayBeFull, !mayBeAlarmed {
                 return .notApplied(at: now)
             }
