@@ -136,7 +136,8 @@ public final class KeyspaceService {
     /// Wakes the keyspaces whose deadlines a change in the cluster has moved; call it at each tick.
     public func followCluster() {
         let cluster = plane.cluster
-        let maySleep = cluster.knowsAllNodes && cluster.commonLevel >= .scale
+        let maySleep =
+            cluster.knowsAllNodes && cluster.commonLevel >= .scale && engine.sleep.isSaved
         if exchange(&letsLeasesSleep, with: maySleep), !maySleep {
             engine.wakeLeaders { $0.machine.keepsTimeAsleep }
         }

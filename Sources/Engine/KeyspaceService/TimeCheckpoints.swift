@@ -9,7 +9,7 @@ internal import MartletReplication
 /// Replicas measure their own sleep (`SleepLedger`). The log covers the rest: the time awake, and the time
 /// that a replica missed because it was down.
 struct TimeCheckpoints {
-    /// The longest sleep, which bounds the effect of clock drift between replicas and of a lost sleep file.
+    /// The longest sleep, which bounds the effect of clock drift between replicas.
     private static let sleepMillisecondsMax: Int64 = 3_600_000
 
     private var proposal: UInt64?

@@ -1,5 +1,6 @@
 """A keyspace sleeps until its next lease expires, and a crash does not give the lease that time again."""
 
+import shutil
 import signal
 import time
 
@@ -46,14 +47,16 @@ def test_a_sleeping_keyspace_wakes_to_expire_its_lease(single):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("size", [1, 3])
-def test_a_crash_of_all_nodes_keeps_the_time_slept(make_cluster, size):
+@pytest.mark.parametrize(("size", "lost"), [(1, None), (1, "clocks"), (1, "clocks.copy"), (3, "clocks")])
+def test_a_crash_of_all_nodes_keeps_the_time_slept(make_cluster, size, lost):
     cluster = make_cluster(size=size)
     began = time.monotonic()
     lease = grant_and_sleep(cluster, 3600)
     sleep_ten_seconds(cluster)
     for node in cluster.nodes:
         node.kill()
+        if lost:
+            shutil.rmtree(node.data / "shard-0" / lost)
     for node in cluster.nodes:
         node.start(wait=False)
     for node in cluster.nodes:
@@ -100,7 +103,8 @@ def test_a_forced_recovery_keeps_the_time_slept(make_cluster, offline):
         node.kill()
     own, other, _ = cluster.nodes
     if offline:
-        (own.data / "shard-0" / "clocks" / "sleep").unlink()
+        for file in own.data.glob("shard-0/clocks*/sleep"):
+            file.unlink()
         run(own.binary, "recover", *own.command[2:], "--from", other.data, "--accept", "missing-members")
     else:
         own.flags.append("--force-new-cluster")

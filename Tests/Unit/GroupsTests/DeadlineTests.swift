@@ -139,13 +139,24 @@ import Testing
     }
 
     @Test func aFailedSaveIsReportedOnceAndFollowedByACompleteReport() {
-        let member = cluster[sleepOnLease()]
+        let member = cluster[cluster.follower(of: sleepOnLease())]
         member.isDiskFull = true
         cluster.tick(120)
         member.isDiskFull = false
         cluster.tick(40)
         #expect(member.facts.count { if case .leaseTimeNotSaved = $0 { true } else { false } } == 1)
         #expect(member.sleepReports.map(\.records.count) == [1])
+    }
+
+    @Test func aLeaderLogsTheTimeWhileItCannotSaveItsSleep() {
+        let member = cluster[sleepOnLease()]
+        member.shard.completed(.sleepSaved(failure: "failed"))
+        member.shard.completed(.sleepSaved(failure: "failed"))
+        let before = member.shard.keyspace(.defaultKeyspace)?.keyspace.time ?? .zero
+        cluster.tick(5)
+        #expect(member.shard.keyspace(.defaultKeyspace)?.keyspace.time ?? .zero > before + 25_000)
+        cluster.tick(300)
+        #expect(member.shard.awakeGroupCount == 0)
     }
 
     @Test func leasesKeepTheirLeaderAwakeBelowTheFeatureLevel() {

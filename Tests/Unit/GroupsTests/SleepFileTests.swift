@@ -64,5 +64,15 @@ import Testing
         try Data([1]).write(to: root.appending(path: "shard-0/clocks/sleep.tmp"))
         _ = file.save(first)
         #expect(try file.load().map(\.time.number) == [50, 60])
+        for folder in ["clocks", "clocks.copy"] {
+            let path = root.appending(path: "shard-0/\(folder)/sleep")
+            for length in [fixture.count - 1, 0] {
+                for report in [first, second] { _ = file.save(report) }
+                try Data(fixture[..<length]).write(to: path)
+                #expect(try file.load().map(\.time.number) == [150, 60])
+            }
+            try FileManager.default.removeItem(at: path)
+            #expect(try file.load().map(\.time.number) == [150, 60])
+        }
     }
 }

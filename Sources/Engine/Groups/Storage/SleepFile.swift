@@ -1,26 +1,41 @@
 internal import MartletBytes
 internal import MartletEnvironment
+internal import MartletModel
 internal import MartletReplication
 
 /// The file of a shard's `SleepReport`s: `clocks/sleep`, beside the folder of its groups.
+///
+/// A second copy covers the loss of the first, which a node without peers could not make up for.
 struct SleepFile<Storage: Disk> {
     private let disk: Storage
-    private let folder: String
+    private let folders: [String]
 
-    /// Nil unless this process has written all of the file without a failure.
+    /// Nil unless this process has written all of both copies without a failure.
     private var end: Int?
 
     init(on disk: Storage, besides groupsFolder: String) {
         self.disk = disk
-        folder = (groupsFolder.split(separator: "/").dropLast() + ["clocks"]).joined(separator: "/")
+        let shard = groupsFolder.split(separator: "/").dropLast()
+        folders = ["clocks", "clocks.copy"].map { (shard + [$0]).joined(separator: "/") }
     }
 
-    private var path: String { "\(folder)/sleep" }
-
+    /// Returns each group's latest record, sorted by group; no record of either copy ends a lease early.
     func load() throws(DiskError) -> [SleepReport.Record] {
+        var latest: [GroupID: SleepReport.Record] = [:]
+        for folder in folders {
+            for record in try load(from: folder) {
+                let known = latest[record.group] ?? record
+                let isLater = (record.index, record.time) > (known.index, known.time)
+                latest[record.group] = isLater ? record : known
+            }
+        }
+        return latest.keys.sorted().compactMap { latest[$0] }
+    }
+
+    private func load(from folder: String) throws(DiskError) -> [SleepReport.Record] {
         let file: FileID
         do throws(DiskError) {
-            file = try disk.open(path, .read)
+            file = try disk.open("\(folder)/sleep", .read)
         } catch {
             guard case .notFound = error else { throw error }
             return []
@@ -37,10 +52,12 @@ struct SleepFile<Storage: Disk> {
             preconditionFailure("changes need a complete report before them")
         }
         do throws(DiskError) {
-            if report.isComplete {
-                try replace(with: block)
-            } else {
-                try write(block, to: path, .reopen, at: offset)
+            for folder in folders {
+                if report.isComplete {
+                    try replace(in: folder, with: block)
+                } else {
+                    try write(block, to: "\(folder)/sleep", .reopen, at: offset)
+                }
             }
             end = offset + block.count
             return .sleepSaved(failure: nil)
@@ -49,8 +66,8 @@ struct SleepFile<Storage: Disk> {
         }
     }
 
-    private func replace(with block: ByteSlice) throws(DiskError) {
-        let temporary = "\(path).tmp"
+    private func replace(in folder: String, with block: ByteSlice) throws(DiskError) {
+        let (path, temporary) = ("\(folder)/sleep", "\(folder)/sleep.tmp")
         try disk.makeDirectory(folder)
         if try disk.list(folder).contains("sleep.tmp") { try disk.delete(temporary) }
         try write(block, to: temporary, .create, at: 0)

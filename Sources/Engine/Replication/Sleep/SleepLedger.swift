@@ -33,6 +33,9 @@ public final class SleepLedger {
     private var isSaving = false
     private var hasFailed = false
 
+    /// False from the failed retry of a save until one succeeds; leaders must then log the time instead.
+    public private(set) var isSaved = true
+
     init(_ context: ReplicationContext) { self.context = context }
 
     /// Takes the records of the last run, before any replica is opened.
@@ -66,6 +69,7 @@ public final class SleepLedger {
 
     public func didSave(failure: String?) {
         if let failure, !hasFailed { context.report(.leaseTimeNotSaved(failure)) }
+        isSaved = failure == nil || !hasFailed
         (isSaving, hasFailed) = (false, failure != nil)
         if hasFailed { room = 0 }
     }

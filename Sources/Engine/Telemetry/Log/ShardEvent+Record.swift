@@ -43,7 +43,7 @@ extension ShardEvent {
         case .leaseTimeNotSaved(let reason):
             LogRecord(
                 .warn,
-                "lease time not saved; a restart may extend leases",
+                "lease time not saved; keyspaces with leases stay awake",
                 [.text("reason", reason)]
             )
         case .recordsUnreadable(let group, let reason):
