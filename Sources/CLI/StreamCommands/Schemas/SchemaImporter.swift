@@ -40,6 +40,14 @@ struct SchemaImporter {
         }
     }
 
+    /// Says what stays after a failure.
+    func progress(through archive: SchemaArchive) -> String {
+        let last = imported.last.map { ", up to version \($0.version) of \($0.subject)" } ?? ""
+        return "the import stopped after \(imported.count) of "
+            + "\(Count.of(archive.versions.count, "version"))\(last); they stay registered, "
+            + "and importing the same file again adds the other versions, deletions and settings"
+    }
+
     private mutating func register(_ versions: [SchemaArchive.Version]) async throws {
         var missing: Set<ByteSlice> = []
         for entry in versions {

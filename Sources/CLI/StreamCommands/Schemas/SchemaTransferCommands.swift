@@ -116,6 +116,7 @@ struct SchemaImport: AsyncParsableCommand {
                     try await importer.write(archive)
                 }
             } catch {
+                Output.warn(importer.progress(through: archive))
                 await restore(former, of: schemas)
                 throw error
             }
