@@ -35,7 +35,7 @@ struct Consume: AsyncParsableCommand {
     @Option(
         parsing: .unconditional,
         help:
-            "Where to start: start, end, an offset, -10, 15m or an RFC 3339 time. With --group, it applies to partitions without a committed offset."
+            "Where to start: start, end, an offset, -10, 15m or an RFC 3339 time. With --group, it applies only if the group has no offsets in the topic."
     )
     var from = RecordPosition.start
 
@@ -123,9 +123,17 @@ struct Consume: AsyncParsableCommand {
             ? [:] : try await client.partitions.offsets(of: end, in: topic, partitions: wanted)
         let firsts = starts.byPartition(of: topic)
         var configuration =
-            group.map { ConsumerConfiguration(group: $0, topics: [topic]) }
-            ?? ConsumerConfiguration(partitions: firsts.keys)
+            if let group {
+                ConsumerConfiguration(group: group, topics: [topic])
+            } else if follow, partition.isEmpty {
+                ConsumerConfiguration(topics: [topic])
+            } else {
+                ConsumerConfiguration(partitions: firsts.keys)
+            }
         configuration.initialOffsets = firsts
+        if let group, from != .start, try await !start(group, at: starts, client) {
+            configuration.initialOffsets = [:]
+        }
         configuration.endOffsets = follow ? nil : ends.byPartition(of: topic)
         configuration.isolation = uncommitted ? .readUncommitted : .readCommitted
         configuration.commitPolicy = .manual
@@ -138,6 +146,28 @@ struct Consume: AsyncParsableCommand {
                 try await consumer.commitIfPossible()
             }
         }
+    }
+
+    /// Commits where a new group starts, so that a partition without an offset is one that was added later.
+    ///
+    /// - Returns: False if the group has started before.
+    private func start(
+        _ group: String,
+        at starts: [Int32: Int64],
+        _ client: KafkaClient
+    ) async throws -> Bool {
+        let committed = try await client.groups.committedOffsets(of: group)
+        guard !committed.contains(where: { $0.topic == topic }) else { return false }
+        let offsets = starts.map {
+            CommittedOffset(topic: topic, partition: $0.key, offset: $0.value)
+        }
+        do throws(KafkaClientError) {
+            try await client.groups.commit(offsets, of: group)
+        } catch {
+            // A group with members takes commits only from them.
+            guard error.code == .unknownMemberID else { throw error }
+        }
+        return true
     }
 
     /// Commits each batch once all of it is written; false if the limit was reached.

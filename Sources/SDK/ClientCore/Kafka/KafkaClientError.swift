@@ -46,4 +46,16 @@ extension KafkaErrorCode {
         let message = message.flatMap { $0.isEmpty ? nil : $0 }
         throw .refused(self, message ?? "\(subject): \(self)")
     }
+
+    /// The error of a fetch that failed with this code, with the way out if the records cannot be read.
+    public func fetchError(of subject: String, _ message: String? = nil) -> KafkaClientError {
+        guard self == .kafkaStorageError else {
+            return .refused(
+                self,
+                message.flatMap { $0.isEmpty ? nil : $0 } ?? "\(subject): \(self)"
+            )
+        }
+        let advice = "'martlet doctor' names damaged records and how to repair or skip them"
+        return .refused(self, "\(subject) cannot be read from storage (\(self)): \(advice)")
+    }
 }

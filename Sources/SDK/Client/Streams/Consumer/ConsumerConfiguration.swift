@@ -5,7 +5,7 @@ public struct ConsumerConfiguration: Sendable {
         /// At the oldest record.
         case earliest
 
-        /// After the newest record.
+        /// After the newest record, but at the oldest in a partition that is created while the consumer runs.
         case latest
 
         /// At the oldest record, unless the offset is beyond the end of the log: then at the end.
@@ -105,7 +105,7 @@ public struct ConsumerConfiguration: Sendable {
     /// Whether the consumer waits for a missing topic, instead of failing after the request timeout.
     public var waitsForTopics = false
 
-    /// How long a partition may have no known leader before the consumer fails; nil for no limit.
+    /// How long a partition may be unreadable before the consumer fails; with nil, it logs warnings.
     ///
     /// Joining the group may keep failing for this long plus ``sessionTimeout``.
     public var unavailabilityTimeout: Duration?

@@ -14,10 +14,12 @@ final class ConsumerContext: RetryContext {
     let telemetry: ClientTelemetry
     let metrics: ConsumerMetrics
     let client: StreamsClient
+    let outages: PartitionOutages
 
     init(_ configuration: ConsumerConfiguration, client: StreamsClient) {
         self.configuration = configuration
         state = Monitor(ConsumerState(configuration))
+        outages = PartitionOutages(limit: configuration.unavailabilityTimeout)
         core = client.core
         self.client = client
         clock = client.resilience.environment.clock

@@ -13,6 +13,7 @@ final class ShareContext: RetryContext {
     let client: StreamsClient
     let clock: ResilienceClock
     let logger: Logger
+    let outages: PartitionOutages
     let memberID = ShareMembership.makeMemberID()
 
     private let deliveredRecords: Counter
@@ -22,6 +23,7 @@ final class ShareContext: RetryContext {
     init(_ configuration: ShareConsumerConfiguration, client: StreamsClient) {
         self.configuration = configuration
         state = Monitor(ShareState(configuration))
+        outages = PartitionOutages(limit: configuration.unavailabilityTimeout)
         self.client = client
         clock = client.resilience.environment.clock
         var logger = client.configuration.logger

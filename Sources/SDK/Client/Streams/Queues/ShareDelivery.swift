@@ -32,7 +32,7 @@ public final class ShareDelivery: Sendable {
     /// Marks the record as processed.
     public func accept() { acknowledge(.accept) }
 
-    /// Gives the record back for another delivery, unless it has reached the group's delivery limit.
+    /// Gives the record back for another delivery, unless it has reached a delivery limit of the group.
     public func release() { acknowledge(.release) }
 
     /// Marks the record as unprocessable; it goes to the group's dead-letter topic, if there is one.

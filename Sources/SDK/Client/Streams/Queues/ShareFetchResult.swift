@@ -12,6 +12,11 @@ struct ShareFetchResult: Sendable {
     var gaps: [(partition: SharePartition, offsets: ClosedRange<Int64>)] = []
     var lockDuration: Duration?
 
+    /// Whether a partition failed, so that it may have records.
+    var isPartial = false
+
+    var isEmpty: Bool { records.isEmpty && gaps.isEmpty && !isPartial }
+
     /// Adds a partition's answer, whose batches may also hold records that other members have locked.
     mutating func add(
         _ answer: ShareFetchResponse.Partition,

@@ -200,10 +200,12 @@ struct ShareSession {
         for topic in response.topics {
             for answer in topic.partitions {
                 let partition = SharePartition(topicID: topic.topicID, index: answer.index)
+                if let name = names[topic.topicID] { try trackOutage(answer, of: name) }
                 guard let name = names[topic.topicID], !answer.errorCode.isRetriable,
                     answer.errorCode != .fencedStateEpoch
                 else {
                     context.state.update { $0.lose([partition], at: node) }
+                    result.isPartial = true
                     continue
                 }
                 try answer.errorCode.check(answer.errorMessage, about: "records of '\(name)'")
@@ -211,6 +213,16 @@ struct ShareSession {
             }
         }
         return result
+    }
+
+    /// Only storage errors count: a response omits the partitions that have recovered but have no records.
+    private func trackOutage(_ answer: ShareFetchResponse.Partition, of topic: String) throws {
+        let partition = TopicPartition(topic: topic, partition: answer.index)
+        guard answer.errorCode == .kafkaStorageError else {
+            return context.outages.recordSuccess(of: partition)
+        }
+        let error = answer.errorCode.fetchError(of: "partition \(answer.index) of '\(topic)'")
+        try context.outages.recordFailure(of: partition, error, context)
     }
 
     private static func describe(_ error: any Error) -> String {

@@ -135,7 +135,7 @@ extension ShareState {
     /// Buffers the records of a fetch; `fetched` is nil if it failed.
     mutating func finishFetch(at node: Int32, _ fetched: ShareFetchResult?, now: Duration) {
         fetching[node]?.quota = 0
-        fetching[node]?.wasEmpty = fetched?.records.isEmpty == true && fetched?.gaps.isEmpty == true
+        fetching[node]?.wasEmpty = fetched?.isEmpty == true
         guard let fetched else { return }
         var broker = locks.removeValue(forKey: node) ?? BrokerLocks()
         broker.duration = fetched.lockDuration ?? broker.duration

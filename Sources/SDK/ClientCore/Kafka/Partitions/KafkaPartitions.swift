@@ -155,7 +155,9 @@ public struct KafkaPartitions: Sendable {
                 waitMilliseconds: 500
             )
             guard answer.errorCode != .offsetOutOfRange else { return nil }
-            try answer.errorCode.check(about: partition.subject)
+            guard answer.errorCode == KafkaErrorCode.none else {
+                throw answer.errorCode.fetchError(of: "offset \(position) of \(partition.subject)")
+            }
             guard answer.records?.joined.isEmpty == false else { throw .timedOut }
             return answer
         }

@@ -50,11 +50,18 @@ struct LeaderFetcher: Sendable {
             }
         } catch {
             try context.requireTransient(error)
-            forgetLeader(of: queries.map(\.partition) + fetches.map(\.partition), after: "\(error)")
+            guard let error = error as? KafkaClientError else { throw error }
+            try forgetLeader(of: queries.map(\.partition) + fetches.map(\.partition), after: error)
         }
     }
 
-    private func forgetLeader(of partitions: [TopicPartition], after failure: String) {
+    private func forgetLeader(
+        of partitions: [TopicPartition],
+        after failure: KafkaClientError
+    ) throws {
+        for partition in partitions {
+            try context.outages.recordFailure(of: partition, failure, context)
+        }
         context.logger.debug(
             "partition leader is unavailable",
             metadata: ["broker": "\(node)", "error": "\(failure)"]
@@ -67,12 +74,21 @@ struct LeaderFetcher: Sendable {
     }
 
     /// Whether a partition's part of a response succeeded; throws if it failed permanently.
-    private func isSuccess(_ code: KafkaErrorCode, for partition: TopicPartition) throws -> Bool {
-        guard code.isRetriable else {
-            try code.check(about: "partition \(partition.partition) of '\(partition.topic)'")
+    private func isSuccess(
+        _ code: KafkaErrorCode,
+        for partition: TopicPartition,
+        at offset: Int64? = nil
+    ) throws -> Bool {
+        guard code != KafkaErrorCode.none else {
+            context.outages.recordSuccess(of: partition)
             return true
         }
-        forgetLeader(of: [partition], after: "\(code)")
+        let subject = "partition \(partition.partition) of '\(partition.topic)'"
+        let error = code.fetchError(of: offset.map { "offset \($0) of \(subject)" } ?? subject)
+        guard code.isRetriable else { throw error }
+        // `LeaderTracker` decides how long to wait for a topic that is missing.
+        if code == .unknownTopicOrPartition { context.outages.recordSuccess(of: partition) }
+        try forgetLeader(of: [partition], after: error)
         return false
     }
 
@@ -151,7 +167,9 @@ struct LeaderFetcher: Sendable {
                     try reset(after: start)
                     continue
                 }
-                guard try isSuccess(answer.errorCode, for: start.partition) else { continue }
+                guard try isSuccess(answer.errorCode, for: start.partition, at: start.offset) else {
+                    continue
+                }
                 let fetched = try FetchedBatches(answer, from: start.offset)
                 let fetch = CompletedFetch(
                     start: start,
@@ -177,6 +195,8 @@ struct LeaderFetcher: Sendable {
         try context.state.update { state in
             state.recordProgress()
             try state.partitions.reset(after: fetch)
+            // The topic may have been recreated, which only the metadata tells.
+            state.partitions.setLeader(of: fetch.partition, to: nil)
         }
     }
 }

@@ -88,6 +88,14 @@ struct LeaderTracker: Sendable {
             }
         }
         try context.state.update { state in
+            for topic in response.topics
+            where !topic.partitions.isEmpty || topic.errorCode == .unknownTopicOrPartition {
+                try state.partitions.observe(
+                    topic.name?.text ?? "",
+                    id: topic.topicID,
+                    partitionCount: topic.partitions.count
+                )
+            }
             if case .topics = context.configuration.subscription {
                 try state.partitions.assign(leaders.keys)
                 if response.topics.allSatisfy({ !$0.partitions.isEmpty }) {

@@ -1,5 +1,6 @@
 internal import DequeModule
 internal import MartletClientCore
+internal import MartletKafkaWire
 internal import MartletRecords
 
 /// A partition's offset in one epoch of its position.
@@ -37,6 +38,9 @@ struct PartitionTable: Sendable {
     private(set) var states: [TopicPartition: PartitionState] = [:]
     private(set) var bufferedBytes = 0
 
+    /// Each topic's latest ID, and the number of its partitions that existed when the consumer started.
+    private var topics: [String: (id: KafkaUUID, priorPartitionCount: Int)] = [:]
+
     /// Increases whenever buffered records may have become invalid; epochs are drawn from it.
     private(set) var version = 0
 
@@ -62,6 +66,26 @@ struct PartitionTable: Sendable {
             version += 1
             states[partition] = PartitionState(position: .unknown(.committed), epoch: version)
             if configuration.groupID == nil { try startWithoutCommit(partition) }
+        }
+    }
+
+    /// Notes a topic's metadata, with no partitions if it is missing, and restarts one that was recreated.
+    mutating func observe(_ topic: String, id: KafkaUUID, partitionCount: Int) throws(MartletError)
+    {
+        guard let known = topics[topic] else { return topics[topic] = (id, partitionCount) }
+        guard id != known.id, id != .zero, partitionCount > 0 else { return }
+        topics[topic] = (id, 0)
+        guard known.id != .zero else { return }
+        guard configuration.offsetReset != .fail else {
+            throw MartletError(
+                .invalidOffset,
+                "topic '\(topic)' was recreated, and offsetReset is .fail"
+            )
+        }
+        for partition in assigned where partition.topic == topic {
+            states[partition]?.committed = nil
+            states[partition]?.origin = nil
+            seek(partition, to: .unknown(.earliest))
         }
     }
 
@@ -175,7 +199,9 @@ extension PartitionTable {
         }
         switch configuration.offsetReset {
         case .earliest, .nearest: move(partition, to: .unknown(.earliest))
-        case .latest: move(partition, to: .unknown(.latest))
+        case .latest:
+            let isNew = partition.partition >= topics[partition.topic]?.priorPartitionCount ?? .max
+            move(partition, to: .unknown(isNew ? .earliest : .latest))
         case .fail:
             throw MartletError(
                 .invalidOffset,
