@@ -30,20 +30,13 @@ public final class ShareCoordinatorRuntime {
 
     public func group(_ id: ByteSlice) -> ShareGroupRecord? { log.state?.shareGroup(id) }
 
+    /// Applies a heartbeat; after a success, ``answer(to:)`` has the response.
     public func heartbeat(
         _ heartbeat: ShareHeartbeat,
         catalog: TopicCatalog,
         timing: ShareGroupTiming,
-        completion: @escaping (Result<ShareHeartbeatAnswer, CoordinatorError>) -> Void
+        completion respond: @escaping (CoordinatorError?) -> Void
     ) {
-        let respond = { [self] (error: CoordinatorError?) in
-            completion(
-                Result { () throws(CoordinatorError) in
-                    if let error { throw error }
-                    return try ShareCoordinator.answer(to: heartbeat, state: try state())
-                }
-            )
-        }
         guard heartbeat.epoch != ConsumerEpoch.joining || !frozenGroups.contains(heartbeat.group)
         else { return respond(.coordinatorLoadInProgress) }
         do throws(CoordinatorError) {
@@ -57,6 +50,27 @@ public final class ShareCoordinatorRuntime {
             if let command { propose(command, completion: respond) } else { respond(nil) }
         } catch {
             respond(error)
+        }
+    }
+
+    /// Records topics whose partitions have their start offsets, which assigns them to the members.
+    public func assign(
+        _ topics: [CatalogTopic],
+        to id: ByteSlice,
+        completion: @escaping () -> Void
+    ) {
+        var command = ShareGroupCommand(.update, group: id)
+        command.topics = topics.filter { group(id)?.topic($0.name)?.id == $0.id }
+        guard !command.topics.isEmpty else { return completion() }
+        propose(command) { _ in completion() }
+    }
+
+    /// The response to a heartbeat that has been received, as of now.
+    public func answer(
+        to heartbeat: ShareHeartbeat
+    ) -> Result<ShareHeartbeatAnswer, CoordinatorError> {
+        Result { () throws(CoordinatorError) in
+            try ShareCoordinator.answer(to: heartbeat, state: try state())
         }
     }
 

@@ -10,7 +10,11 @@ public struct SharePeerRequest: Sendable, Equatable {
         /// Asks the coordinator whether the group may start to consume the partition.
         case admit
 
-        case describe
+        /// A subscribed group that has no progress is described at the log start; that needs level 16.
+        case describe(isSubscribed: Bool)
+
+        /// Gives a group without progress the log start or its `share.auto.offset.reset`; needs level 16.
+        case start(appliesOffsetReset: Bool, stamp: UInt64)
         case reset(Offset, stamp: UInt64)
         case delete(stamp: UInt64)
 
@@ -68,6 +72,8 @@ public struct SharePeerBatch: PeerMethod, Sendable, Equatable {
         case reset = 3
         case delete = 4
         case append = 5
+        case describeSubscribed = 6
+        case start = 7
     }
 
     public static func encode(_ call: PeerCall<Self>, into writer: inout ByteWriter) {
@@ -120,7 +126,12 @@ public struct SharePeerBatch: PeerMethod, Sendable, Equatable {
         writer.integer(request.partition.number)
         switch request.operation {
         case .admit: writer.byte(OperationKind.admit.rawValue)
-        case .describe: writer.byte(OperationKind.describe.rawValue)
+        case .describe(let isSubscribed):
+            writer.byte((isSubscribed ? OperationKind.describeSubscribed : .describe).rawValue)
+        case .start(let appliesOffsetReset, let stamp):
+            writer.byte(OperationKind.start.rawValue)
+            writer.byte(appliesOffsetReset ? 1 : 0)
+            writer.integer(stamp)
         case .reset(let offset, let stamp):
             writer.byte(OperationKind.reset.rawValue)
             writer.integer(offset.number)
@@ -145,7 +156,13 @@ public struct SharePeerBatch: PeerMethod, Sendable, Equatable {
         }
         switch kind {
         case .admit: return SharePeerRequest(partition, .admit)
-        case .describe: return SharePeerRequest(partition, .describe)
+        case .describe, .describeSubscribed:
+            return SharePeerRequest(partition, .describe(isSubscribed: kind == .describeSubscribed))
+        case .start:
+            return SharePeerRequest(
+                partition,
+                .start(appliesOffsetReset: try reader.byte() != 0, stamp: try reader.integer())
+            )
         case .reset:
             let offset = try reader.integer(Int64.self)
             guard (0...RecordLimits.offsetMax).contains(offset) else {

@@ -29,6 +29,7 @@ public final class KafkaNodeState: Sendable {
 
     let congestedJournals = CongestedJournals()
     let unsupportedRequests: UnsupportedRequestLog
+    let log: Log
 
     /// The home shard's metadata version, which the other shards reach a moment later.
     let metadataVersion = Atomic<UInt64>(0)
@@ -45,6 +46,7 @@ public final class KafkaNodeState: Sendable {
         self.settings = settings
         self.tiering = tiering
         self.schemas = schemas
+        self.log = log
         unsupportedRequests = UnsupportedRequestLog(log)
         tenantConnections = SharedBudget(limit: settings.tenantConnectionsMax)
         bufferBudget = SharedBudget(limit: settings.bufferBytesMax)

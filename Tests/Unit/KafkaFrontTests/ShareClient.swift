@@ -1,8 +1,12 @@
 import MartletBytes
+import MartletController
+import MartletGroups
 import MartletKafkaWire
 import MartletModel
 import MartletStreams
 import Testing
+
+@testable import MartletKafkaFront
 
 /// A member of a share group on one connection, with the partitions of one topic in its session.
 final class ShareClient {
@@ -29,15 +33,10 @@ final class ShareClient {
         (topicID, partitions) = (assigned.topicID, assigned.partitions)
         // Only a fetch that wants records starts the group, and that first one never gets any.
         var opening = request(maxRecords: 0)
-        let known: DescribeShareGroupOffsetsResponse = try self.client.ask(
-            DescribeShareGroupOffsetsRequest(groups: [.init(groupID: group, topics: nil)]),
-            version: 1
-        )
-        if known.groups.flatMap(\.topics).flatMap(\.partitions).contains(where: {
-            $0.startOffset < 0
-        }) {
-            opening.maxRecords = 1
-        }
+        let topic = broker.shard.metadata?.topics.first { KafkaUUID($0.id) == assigned.topicID }
+        let id = try #require(topic?.partitions.first?.group)
+        let started = broker.owner(of: id).partition(id)?.shareGroupIDs ?? []
+        if !started.contains(where: { $0.text.hasSuffix(group.text) }) { opening.maxRecords = 1 }
         _ = try send(opening)
         broker.pass(milliseconds: 100)
     }

@@ -14,7 +14,6 @@ struct ConsumeQueue: AsyncParsableCommand {
               martlet queue consume workers jobs -n 1 -o json     one record, with its delivery count
               martlet queue consume workers jobs -n 5 --ack reject
 
-            A new queue starts at the end of its topics; see 'martlet queue reset --help'.
             --format expands \(RecordFormat.syntax).
             """
     )

@@ -12,10 +12,10 @@ struct Queues: AsyncParsableCommand {
         abstract: "Consume, inspect and manage work queues, which are Kafka's share groups.",
         discussion: """
             Examples:
-              martlet queue reset workers --topic jobs --to start
               martlet queue consume workers jobs -n 10
               martlet queue describe workers
-              martlet queue settings workers share.delivery.count.limit=3
+              martlet queue reset workers --topic jobs --to start
+              martlet queue settings workers errors.deadletterqueue.topic.name=failed
             """,
         subcommands: [
             List.self, Describe.self, ConsumeQueue.self, Reset.self, QueueSettings.self,

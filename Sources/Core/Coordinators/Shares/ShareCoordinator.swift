@@ -15,6 +15,9 @@ public struct ShareHeartbeat: Sendable, Equatable {
     public var clientID = ByteSlice.empty
     public var clientHost = ByteSlice.empty
 
+    /// Whether the group skips old records, so that a topic it subscribes to needs start offsets first.
+    public var needsStartOffsets = false
+
     public init(group: ByteSlice, member: ByteSlice, epoch: Int32) {
         self.group = group
         self.member = member
@@ -84,7 +87,7 @@ public struct ShareCoordinator: Sendable {
             try Self.checkRoom(for: member, in: record)
             command.members = [member]
         }
-        try Self.follow(catalog, for: member, in: record, &command)
+        try Self.follow(catalog, for: member, in: record, heartbeat.needsStartOffsets, &command)
         sessions[heartbeat.group.compacted, default: [:]][heartbeat.member.compacted] =
             now + Int64(timing.sessionTimeout)
         let isUnchanged =
@@ -146,17 +149,27 @@ public struct ShareCoordinator: Sendable {
     }
 
     /// Adds the member's topics that were created, deleted or expanded since the record last saw them.
+    ///
+    /// Start offsets apply only to a topic that exists when the group subscribes. It is added without
+    /// partitions, which the caller adds once it has set their offsets.
     private static func follow(
         _ catalog: TopicCatalog,
         for member: ShareMember,
         in record: ShareGroupRecord,
+        _ needsStartOffsets: Bool,
         _ command: inout ShareGroupCommand
     ) throws(CoordinatorError) {
         var count = record.topicsByName.count
         for name in member.subscription {
             let (current, stored) = (catalog.topic(name), record.topic(name))
-            guard current != stored else { continue }
-            if let current {
+            let isStarting = stored?.partitionCount == 0 && stored?.id == current?.id
+            guard current != stored, !isStarting else { continue }
+            if var current {
+                if needsStartOffsets, stored == nil,
+                    !record.members.contains(where: { $0.subscription.contains(name) })
+                {
+                    current.partitionCount = 0
+                }
                 command.topics.append(current)
             } else {
                 command.removedTopics.append(name)

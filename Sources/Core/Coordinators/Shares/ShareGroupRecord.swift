@@ -11,7 +11,7 @@ public struct ShareGroupRecord: Sendable, Equatable {
     /// The coordinator's command count at the last change; it increases even if the group is created again.
     public internal(set) var stamp: UInt64 = 0
 
-    /// The topics in which the group may have progress, by name.
+    /// The topics in which the group may have progress, by name; one without partitions awaits start offsets.
     var topicsByName: [ByteSlice: CatalogTopic] = [:]
     var membersByID: [ByteSlice: ShareMember] = [:]
 
@@ -29,7 +29,7 @@ public struct ShareGroupRecord: Sendable, Equatable {
 
     /// The topics whose partitions are assigned to a member.
     public func assignment(of member: ShareMember) -> [CatalogTopic] {
-        member.subscription.compactMap { topicsByName[$0] }
+        member.subscription.compactMap { topicsByName[$0] }.filter { $0.partitionCount > 0 }
     }
 
     /// The group's state, by Kafka's name.

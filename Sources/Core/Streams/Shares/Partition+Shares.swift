@@ -39,6 +39,7 @@ extension Partition {
         shareRecordCount -= share.unfinishedCount
         defer { shareRecordCount += share.unfinishedCount }
         var outcome = ShareOutcome()
+        outcome.deletedCount = share.undeliveredCount(before: logStartOffset)
         outcome.expiredCount = share.advance(to: self.time, epoch: epoch, logStart: logStartOffset)
         defer { shares[command.group] = share }
         do throws(ShareRefusal) {

@@ -38,7 +38,7 @@ extension ShareCommand {
             writer.lengthPrefixed(member)
             writer.ranges(spans, \.offsets) { $0.byte($1.isDeliverable ? 1 : 0) }
             writer.integer(rules.lockMilliseconds)
-            writer.integer(rules.deliveryLimit)
+            writer.integer(rules.deliveryLimit ?? 0)
             writer.integer(rules.locksMax)
         case .acknowledge(let member, let acknowledgements, let milliseconds):
             writer.byte(ShareActionKind.acknowledge.rawValue)
@@ -179,9 +179,10 @@ extension ByteReader {
     private mutating func shareRules() throws(DecodeError) -> ShareRules {
         var rules = ShareRules()
         rules.lockMilliseconds = try lockMilliseconds()
-        rules.deliveryLimit = try integer()
+        let limit = try integer(Int16.self)
+        rules.deliveryLimit = limit == 0 ? nil : limit
         rules.locksMax = try integer()
-        guard rules.deliveryLimit > 0, rules.locksMax > 0,
+        guard limit >= 0, rules.locksMax > 0,
             rules.locksMax <= ShareLimits.recordLocksMax
         else { throw .malformed("invalid share group settings") }
         return rules

@@ -59,8 +59,8 @@ public struct ShareRules: Sendable, Equatable {
     /// `share.record.lock.duration.ms`.
     public var lockMilliseconds: Int32 = 30_000
 
-    /// `share.delivery.count.limit`.
-    public var deliveryLimit: Int16 = 5
+    /// `share.delivery.count.limit`; nil for no limit, which needs `FeatureLevel.safeDefaults`.
+    public var deliveryLimit: Int16? = ShareLimits.promptDeliveriesMax
 
     /// `share.partition.max.record.locks`: the most unfinished records of the group in one partition.
     public var locksMax: Int32 = 2_000
@@ -111,6 +111,9 @@ public struct ShareOutcome: Sendable, Equatable {
 
     /// The number of records whose locks had expired.
     public internal(set) var expiredCount: Int64 = 0
+
+    /// The number of undelivered offsets that were deleted from the log since the group's last command.
+    public internal(set) var deletedCount: Int64 = 0
 }
 
 /// The reason why a share command had no effect.

@@ -8,6 +8,9 @@ public enum ShareLimits {
     /// It bounds a group's unfinished ranges in a partition, and so the cost of each command.
     public static let recordLocksMax = 10_000
 
+    /// Kafka's default delivery limit; a group without a limit retries a record slowly after so many deliveries.
+    public static let promptDeliveriesMax: Int16 = 5
+
     /// Bytes in a share group's ID, which every command contains.
     public static let groupIDBytesMax = 1_024
 

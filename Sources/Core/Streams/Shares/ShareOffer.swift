@@ -46,17 +46,25 @@ public struct ShareOffer: Sendable {
     ///
     /// A record's last attempt is offered alone, so that a record that crashes its consumers does not use up
     /// the attempts of its neighbours. As in Kafka, that applies only to limits above two.
+    ///
+    /// Failing records are left out. With `retry`, from `SharePartition.nextRetry`, only that one is offered.
     public init(
         from share: SharePartition,
         before end: Offset,
         _ rules: ShareRules,
         _ budget: ShareBudget,
+        retry: Offset? = nil,
         source: Source
     ) {
         self.budget = budget
-        for range in share.ranges where range.state == .available {
+        if let retry {
+            _ = take(retry..<retry.next, atMost: 1, source)
+            return
+        }
+        for range in share.ranges where range.isOffered(under: rules) {
             guard range.offsets.lowerBound < end else { return }
-            let isAlone = rules.deliveryLimit > 2 && range.deliveryCount >= rules.deliveryLimit - 1
+            let isAlone =
+                rules.deliveryLimit.map { $0 > 2 && range.deliveryCount >= $0 - 1 } ?? false
             guard !isAlone || recordCount == 0 else { return }
             let offsets = range.offsets.lowerBound..<min(range.offsets.upperBound, end)
             guard take(offsets, atMost: isAlone ? 1 : offsets.length, source),

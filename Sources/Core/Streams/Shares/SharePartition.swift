@@ -38,9 +38,24 @@ public struct SharePartition: Sendable, Equatable {
         max(0, end - endOffset) + count { $0.deadLetterCause == nil }
     }
 
-    /// The number of offsets before `end` that can be acquired now.
+    /// The number of offsets before `end` that wait for a delivery.
+    public func undeliveredCount(before end: Offset) -> Int64 {
+        ranges.reduce(max(0, end - endOffset)) {
+            $0 + ($1.state == .available ? $1.offsets.clamped(to: .zero..<end).length : 0)
+        }
+    }
+
+    /// The first failing record after `previous`, or else the first of all, so that they take turns.
+    public func nextRetry(after previous: Offset?, _ rules: ShareRules) -> Offset? {
+        let failing = ranges.lazy.filter { $0.isFailing(under: rules) }.map(\.offsets)
+        let next = previous?.next ?? .zero
+        return failing.first { $0.upperBound > next }.map { max($0.lowerBound, next) }
+            ?? failing.first?.lowerBound
+    }
+
+    /// The number of offsets before `end` that can be acquired now, without the failing records.
     public func availableCount(before end: Offset, _ rules: ShareRules) -> Int64 {
-        count { $0.state == .available && $0.offsets.lowerBound < end }
+        count { $0.isOffered(under: rules) && $0.offsets.lowerBound < end }
             + min(max(0, end - endOffset), room(rules))
     }
 
@@ -132,7 +147,7 @@ public struct SharePartition: Sendable, Equatable {
             let lock = ShareLock(
                 member: member,
                 deadline: time + Int64(rules.lockMilliseconds),
-                isLastAttempt: count >= rules.deliveryLimit
+                isLastAttempt: rules.deliveryLimit.map { count >= $0 } ?? false
             )
             let locked = ShareRange(piece.offsets, deliveryCount: count, state: .acquired(lock))
             acquired.appendMerging(locked)

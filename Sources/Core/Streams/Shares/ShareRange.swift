@@ -30,6 +30,17 @@ public struct ShareRange: Sendable, Equatable {
         if case .deadLetter(let cause) = state { cause } else { nil }
     }
 
+    /// Whether the records are available, and have failed so often that they are retried one at a time.
+    func isFailing(under rules: ShareRules) -> Bool {
+        state == .available && rules.deliveryLimit == nil
+            && deliveryCount >= ShareLimits.promptDeliveriesMax
+    }
+
+    /// Whether the next fetch may take the records.
+    func isOffered(under rules: ShareRules) -> Bool {
+        state == .available && !isFailing(under: rules)
+    }
+
     func with(_ state: State) -> ShareRange {
         ShareRange(offsets, deliveryCount: deliveryCount, state: state)
     }

@@ -16,7 +16,7 @@ extension Metric {
         "martlet_share_records_total",
         .counter,
         labels: ["event"],
-        "Records of share groups that were delivered, redelivered, accepted, released, rejected, expired or dead_lettered."
+        "Records of share groups that were delivered, redelivered, accepted, released, rejected, expired, dead_lettered, discarded without a dead-letter topic, or deleted before they were finished."
     )
     public static let deadLetterFailures = Metric(
         "martlet_share_dead_letter_failures_total",

@@ -23,12 +23,14 @@ final class OffsetSearch: RequestHandler {
 
     unowned let context: HandlerContext
     private let isolation: Isolation
-    private let client: ClientConnection
+
+    /// The connection whose end cancels the lookups.
+    private let client: ClientConnection?
 
     /// The lookups that need a worker, which is running the first.
     private var queue: Deque<(search: Search, lookup: TimestampLookup)> = []
 
-    init(context: HandlerContext, isolation: Isolation, client: ClientConnection) {
+    init(context: HandlerContext, isolation: Isolation, client: ClientConnection?) {
         self.context = context
         self.isolation = isolation
         self.client = client
@@ -72,7 +74,7 @@ final class OffsetSearch: RequestHandler {
     ) {
         guard let partition = shard.partition(search.group), shard.servingTerm(search.group) != nil
         else { return search.completion(.failure(PartitionError(.notLeaderOrFollower))) }
-        guard case .streams(.records(let found)) = result, !client.isClosed else {
+        guard case .streams(.records(let found)) = result, client?.isClosed != true else {
             return search.completion(.failure(PartitionError(.kafkaStorageError)))
         }
         var batch = latest
@@ -104,7 +106,7 @@ final class OffsetSearch: RequestHandler {
     private func offloadFirst(_ standing: JobAdmission, for holder: BudgetHolder) -> Bool {
         guard let (search, lookup) = queue.first else { return false }
         let isAccepted =
-            !client.isClosed
+            client?.isClosed != true
             && context.router.offload(to: context.environment.workers, as: standing) {
                 lookup.result
             } completion: { [self] found in

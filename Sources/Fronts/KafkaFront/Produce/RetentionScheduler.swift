@@ -32,6 +32,8 @@ final class RetentionScheduler: RequestHandler {
         var storedBytes = 0
     }
 
+    private static let retentionTimes = ["ms", "minutes", "hours"].map { "log.retention.\($0)" }
+
     unowned let context: HandlerContext
     private var pass: Pass?
     private var nextCheck = Instant.zero
@@ -193,7 +195,13 @@ final class RetentionScheduler: RequestHandler {
             bytesMax: settings.retentionBytes.map { Int(clamping: $0) }
         )
         let decision = shard.retention(of: group, rules)
-        let limit = min(kept, pace.retentionEnd(of: group, settings))
+        // Only a retention that somebody has set deletes what a queue has not finished.
+        let isChosen =
+            settings.retentionBytes != nil
+            || entry.topic.settings.contains { $0.name == "retention.ms" }
+            || clusterSettings.stored.contains { Self.retentionTimes.contains($0.name) }
+        let unfinished = isChosen ? nil : context.shares.firstUnfinished(in: group)
+        let limit = min(unfinished ?? kept, pace.retentionEnd(of: group, settings))
         if let start = decision.logStart, start > limit {
             if limit > partition.logStartOffset {
                 cleanup.commands.append(.deleteRecords(before: limit))

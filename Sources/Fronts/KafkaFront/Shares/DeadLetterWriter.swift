@@ -134,8 +134,12 @@ final class DeadLetterWriter: RequestHandler {
     private func archive(_ offsets: [Range<Offset>], areWritten: Bool) {
         proposer.propose(.archive(offsets)) { [self] result in
             guard case .success = result else { return finish(isWritten: false) }
-            let count = areWritten ? offsets.reduce(0) { $0 + $1.length } : 0
-            context.shareCounters.add(count, to: .deadLettered)
+            let count = offsets.reduce(0) { $0 + $1.length }
+            if areWritten {
+                context.shareCounters.add(count, to: .deadLettered)
+            } else {
+                proposer.reportLoss(of: count, .discarded)
+            }
             finish(isWritten: true)
         }
     }

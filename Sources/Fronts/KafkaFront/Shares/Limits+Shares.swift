@@ -26,6 +26,15 @@ extension Limits {
     /// The delay before a failed initialization, dead-letter write or request to a leader is repeated.
     static let shareRetryNanoseconds: UInt64 = 250_000_000
 
+    /// The time between two retries of a group's failing records in one partition.
+    static let shareFailingRecordNanoseconds: UInt64 = 250_000_000
+
+    /// The time between two checks for partitions that were added while a group had no members.
+    static let shareIdleGroupCheckNanoseconds: UInt64 = 10_000_000_000
+
+    /// The least time between two of a shard's warnings about records that a group will never process.
+    static let shareLossWarningNanoseconds: UInt64 = 10_000_000_000
+
     /// Attempts of an admin request at a partition without a reachable leader; they outlast an election.
     static let shareAdminAttemptsMax = 12
 

@@ -1,3 +1,4 @@
+internal import MartletModel
 internal import MartletTelemetry
 
 /// What one shard's share groups have done since the front started.
@@ -10,10 +11,17 @@ struct ShareCounters {
         case rejected
         case expired
         case deadLettered = "dead_lettered"
+
+        /// A dead letter of a group without a dead-letter topic.
+        case discarded
+
+        /// Removed from the log before it was finished.
+        case deleted
     }
 
     private var recordCounts: [Event: UInt64] = [:]
     var deadLetterFailures: UInt64 = 0
+    var nextLossWarning = Instant.zero
 
     mutating func add(_ recordCount: Int64, to event: Event) {
         recordCounts[event, default: 0] &+= UInt64(clamping: recordCount)

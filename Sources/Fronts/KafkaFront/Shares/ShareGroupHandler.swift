@@ -14,6 +14,12 @@ struct ShareGroupHandler: CoordinatorHandler {
     unowned let context: HandlerContext
 
     func heartbeat(_ request: ShareGroupHeartbeatRequest, _ call: Call) {
+        guard request.memberEpoch == ConsumerEpoch.joining else { return receive(request, call) }
+        // A join must see a `share.auto.offset.reset` that was set through another node just before.
+        context.syncMetadata { _ in receive(request, call) }
+    }
+
+    private func receive(_ request: ShareGroupHeartbeatRequest, _ call: Call) {
         let fail = { (error: ShareError) in
             reply(
                 ShareGroupHeartbeatResponse(errorCode: error.code, errorMessage: error.message),
@@ -37,25 +43,29 @@ struct ShareGroupHandler: CoordinatorHandler {
         beat.subscription = request.subscribedTopicNames
         beat.rack = request.rackID.map { ByteSlice($0) }
         (beat.clientID, beat.clientHost) = (call.clientID ?? .empty, call.client.host)
-        let timing = ShareGroupSettings(of: group, on: shard).timing
+        let settings = ShareGroupSettings(of: group, on: shard)
+        beat.needsStartOffsets = settings.offsetReset != .earliest && shard.hasSafeQueues
         let catalog = coordinators.catalog(of: call.scope.tenant.name)
-        coordinator.heartbeat(beat, catalog: catalog, timing: timing) { result in
-            switch result {
-            case .failure(let error): fail(ShareError(coordinator: error))
-            case .success(let answer):
-                var response = ShareGroupHeartbeatResponse(
-                    memberID: request.memberID,
-                    memberEpoch: answer.epoch,
-                    heartbeatIntervalMs: timing.heartbeatInterval
-                )
-                response.assignment = answer.assignment.map { topics in
-                    .init(
-                        topicPartitions: topics.map {
-                            .init(topicID: $0.uuid, partitions: $0.indexes)
-                        }
+        coordinator.heartbeat(beat, catalog: catalog, timing: settings.timing) { [beat] error in
+            if let error { return fail(ShareError(coordinator: error)) }
+            ShareTopicStarter(context: context).startSubscribed(of: group, coordinator) {
+                switch coordinator.answer(to: beat) {
+                case .failure(let error): fail(ShareError(coordinator: error))
+                case .success(let answer):
+                    var response = ShareGroupHeartbeatResponse(
+                        memberID: request.memberID,
+                        memberEpoch: answer.epoch,
+                        heartbeatIntervalMs: settings.timing.heartbeatInterval
                     )
+                    response.assignment = answer.assignment.map { topics in
+                        .init(
+                            topicPartitions: topics.map {
+                                .init(topicID: $0.uuid, partitions: $0.indexes)
+                            }
+                        )
+                    }
+                    reply(response, to: call)
                 }
-                reply(response, to: call)
             }
         }
     }

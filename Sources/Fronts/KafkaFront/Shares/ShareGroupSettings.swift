@@ -8,15 +8,15 @@ internal import MartletUserInput
 
 /// The effective settings of a share group.
 struct ShareGroupSettings: Sendable {
-    /// Where the group starts in a partition that it has not consumed yet.
+    /// Where the group starts in the partitions that exist when it subscribes.
     enum OffsetReset: Sendable, Equatable {
         case earliest
         case latest
         case byDuration(milliseconds: Int64)
     }
 
-    var offsetReset = OffsetReset.latest
-    var isolation = Isolation.readUncommitted
+    var offsetReset = OffsetReset.earliest
+    var isolation = Isolation.readCommitted
     var rules = ShareRules()
     var timing = ShareGroupTiming()
     var allowsRenewal = true
@@ -25,6 +25,7 @@ struct ShareGroupSettings: Sendable {
 
     /// The settings of a group, by its stored ID, in this shard's copy of the metadata.
     init(of group: ByteSlice, on shard: Shard) {
+        rules.deliveryLimit = nil
         for stored in shard.metadata?.clusterSettings ?? []
         where stored.name.hasPrefix("group.share.") {
             if let setting = GroupSetting.named(String(stored.name.trimmingPrefix("group."))) {
@@ -36,6 +37,10 @@ struct ShareGroupSettings: Sendable {
         for stored in shard.metadata?.settings(ofGroup: group) ?? [] {
             guard let setting = GroupSetting.named(stored.name) else { continue }
             apply(stored.value, to: setting)
+        }
+        // A limit that nobody has set must not discard records.
+        if rules.deliveryLimit == nil, deadLetterTopic != nil || !shard.hasSafeQueues {
+            rules.deliveryLimit = ShareLimits.promptDeliveriesMax
         }
         timing.heartbeatInterval.fit(inSession: timing.sessionTimeout)
     }
@@ -57,7 +62,10 @@ extension GroupSetting {
             .share { $1.copiesDeadLetters = $0 == "true" }
         ),
         deadLetterTopic, offsetReset,
-        share(number: "share.delivery.count.limit", "How often a record is delivered at most.") {
+        share(
+            number: "share.delivery.count.limit",
+            "How often a record is delivered at most. The default applies only with a dead-letter topic."
+        ) {
             $1.rules.deliveryLimit = Int16($0)
         },
         share(
@@ -108,8 +116,8 @@ extension GroupSetting {
     private static let offsetReset = GroupSetting(
         name: "share.auto.offset.reset",
         kind: .string,
-        defaultValue: "latest",
-        documentation: "Where the group starts in a partition that it has not consumed yet.",
+        defaultValue: "earliest",
+        documentation: "Where the group starts in the partitions that exist when it subscribes.",
         rule: {
             ShareGroupSettings.OffsetReset($0) != nil
                 ? nil : "expected earliest, latest, or a duration such as by_duration:PT6H"
@@ -120,7 +128,7 @@ extension GroupSetting {
     private static let isolation = GroupSetting(
         name: "share.isolation.level",
         kind: .string,
-        defaultValue: "read_uncommitted",
+        defaultValue: "read_committed",
         documentation: "With read_committed, records of aborted transactions are skipped.",
         rule: {
             ["read_committed", "read_uncommitted"].contains($0)
@@ -202,6 +210,11 @@ extension ShareGroupSettings.OffsetReset {
         }
         return rest.isEmpty ? sum : nil
     }
+}
+
+extension Shard {
+    /// Whether every node sets start offsets at the subscription, and applies deliveries without a limit.
+    var hasSafeQueues: Bool { metadata?.level ?? .newest >= .safeDefaults }
 }
 
 extension HandlerContext {

@@ -5,10 +5,11 @@ internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams
 
-/// Gives a share group its start offset in a partition, on the first fetch.
+/// Gives a share group its start offset in a partition.
 ///
-/// The coordinator must know that the group consumes the topic, so that deleting the group finds all its
-/// progress. The settings are read linearizably, because a stale `latest` would skip records.
+/// A group without progress is at the log start, and its first fetch records that. The coordinator must know
+/// that the group consumes the topic, so that deleting the group finds all its progress. Any other start
+/// offset is set by `ShareTopicStarter` before the partition is assigned.
 final class ShareInitializer: RequestHandler {
     private let proposer: ShareProposer
     private(set) var isRunning = false
@@ -22,24 +23,36 @@ final class ShareInitializer: RequestHandler {
     var context: HandlerContext { proposer.context }
 
     /// Starts an attempt if one is due, and throws the error of the last one.
-    func run(in partition: Partition, for client: ClientConnection) throws(ShareError) {
+    func run() throws(ShareError) {
         if let failure = failure.take() { throw failure }
         guard !isRunning, now >= nextAttempt else { return }
         isRunning = true
-        // Records that are produced during the initialization count as later than `latest`.
-        let ends = (all: partition.highWatermark, stable: partition.lastStableOffset)
         let request = SharePeerRequest(proposer.partitionID, .admit)
         SharePeers(context: context).send(request, of: proposer.group) { [self] admission in
             guard admission.code == .none else { return finish(Self.error(of: admission.code)) }
-            context.syncMetadata { [self] isCurrent in
-                guard isCurrent else { return finish(nil) }
-                let settings = ShareGroupSettings(of: proposer.group, on: shard)
-                let end = settings.isolation == .readCommitted ? ends.stable : ends.all
-                findStart(settings, end: end, for: client) { [self] offset in
-                    guard let offset else { return finish(nil) }
-                    initialize(at: offset, stamp: admission.stamp)
-                }
+            start(appliesOffsetReset: !shard.hasSafeQueues, stamp: admission.stamp) { [self] in
+                finish($0?.code == .policyViolation ? $0 : nil)
             }
+        }
+    }
+
+    /// Calls `completion` with nil once the group has progress in the partition.
+    func start(
+        appliesOffsetReset: Bool,
+        stamp: UInt64,
+        completion: @escaping (ShareError?) -> Void
+    ) {
+        guard proposer.partition?.share(of: proposer.group) == nil else { return completion(nil) }
+        let initialize = { [self] (offset: Offset?) in
+            guard let offset else { return completion(ShareError(.notLeaderOrFollower)) }
+            proposer.propose(.initialize(offset, stamp: stamp)) { result in
+                if case .failure(let error) = result { completion(error) } else { completion(nil) }
+            }
+        }
+        guard appliesOffsetReset else { return initialize(proposer.partition?.logStartOffset) }
+        // A stale `latest` would skip records.
+        context.syncMetadata { [self] isCurrent in
+            if isCurrent { findStart(completion: initialize) } else { initialize(nil) }
         }
     }
 
@@ -52,39 +65,23 @@ final class ShareInitializer: RequestHandler {
         )
     }
 
-    private func findStart(
-        _ settings: ShareGroupSettings,
-        end: Offset,
-        for client: ClientConnection,
-        completion: @escaping (Offset?) -> Void
-    ) {
+    private func findStart(completion: @escaping (Offset?) -> Void) {
         guard let replica = try? LocalReplica(of: proposer.partitionID, on: shard) else {
             return completion(nil)
         }
+        let settings = ShareGroupSettings(of: proposer.group, on: shard)
+        let end = replica.partition.end(for: settings.isolation)
         switch settings.offsetReset {
         case .earliest: completion(replica.partition.logStartOffset)
         case .latest: completion(end)
         case .byDuration(let milliseconds):
-            let search = OffsetSearch(
-                context: context,
-                isolation: settings.isolation,
-                client: client
-            )
+            let search = OffsetSearch(context: context, isolation: settings.isolation, client: nil)
             search.find(.timestamp(max(0, context.wallTime - milliseconds)), in: replica) {
                 switch $0 {
                 case .success(let found): completion(min(found?.offset ?? end, end))
                 case .failure: completion(nil)
                 }
             }
-        }
-    }
-
-    private func initialize(at offset: Offset, stamp: UInt64) {
-        proposer.propose(.initialize(offset, stamp: stamp)) { [self] result in
-            guard case .failure(let error) = result, error.code == .policyViolation else {
-                return finish(nil)
-            }
-            finish(error)
         }
     }
 

@@ -256,7 +256,13 @@ struct ShareOffsetHandler: CoordinatorHandler {
         of id: ByteSlice,
         completion: @escaping ([DescribeShareGroupOffsetsResponse.Topic]) -> Void
     ) {
-        run(steps(.describe, for: wanted), of: id) { results in
+        let topics = (try? coordinators.shareCoordinator(for: id))?.group(id)?.topics ?? []
+        let subscribed = Set(topics.filter { $0.partitionCount > 0 }.map(\.uuid))
+        let steps = wanted.flatMap { topic in
+            let isSubscribed = subscribed.contains(topic.lookup.uuid) && shard.hasSafeQueues
+            return self.steps(.describe(isSubscribed: isSubscribed), for: [topic])
+        }
+        run(steps, of: id) { results in
             let topics = results.grouped(by: wanted, count: { $0.partitions.count }) {
                 topic,
                 results in

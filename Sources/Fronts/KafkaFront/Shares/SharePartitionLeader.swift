@@ -11,7 +11,7 @@ enum ShareProbe: Sendable {
     /// The number of offsets that can be acquired; the partition advances before that number grows.
     case available(Int64)
 
-    /// The leader has just been elected, or the group's settings or start offset are being read.
+    /// The leader has just been elected, or the group's settings or start offset are being read, or a retry is not due.
     case pending
     case failed(ShareError)
 }
@@ -48,6 +48,7 @@ final class SharePartitionLeader: RequestHandler {
         let deadLetters: DeadLetterWriter
         var settings: (metadataVersion: UInt64, value: ShareGroupSettings)?
         var lastUsed = Instant.zero
+        var retries = ShareRetryPace()
 
         init(_ proposer: ShareProposer) {
             self.proposer = proposer
@@ -64,6 +65,7 @@ final class SharePartitionLeader: RequestHandler {
     unowned let context: HandlerContext
     private var sharesByKey: [Key: Share] = [:]
     private var nextCheck = Instant.zero
+    private var nextIdleGroupCheck = Instant.zero
 
     /// For each partition that has served a share group, the term whose metadata read has started or ended.
     private var metadataReads: [GroupID: (term: Term, hasEnded: Bool)] = [:]
@@ -80,10 +82,15 @@ final class SharePartitionLeader: RequestHandler {
             let end = partition.end(for: settings.isolation)
             let holder = caller.call.scope.holder
             let rules = stateMemory.limit(settings.rules, for: forecast, in: partition, of: holder)
-            return .available(forecast.availableCount(before: end, rules))
+            if share.retries.next(in: forecast, before: end, rules, at: now) != nil {
+                return .available(1)
+            }
+            let count = forecast.availableCount(before: end, rules)
+            return count == 0 && forecast.nextRetry(after: nil, rules) != nil
+                ? .pending : .available(count)
         }
         do throws(ShareError) {
-            try share.initializer.run(in: partition, for: caller.call.client)
+            try share.initializer.run()
             return .pending
         } catch {
             return .failed(error)
@@ -107,10 +114,12 @@ final class SharePartitionLeader: RequestHandler {
         let (isolation, holder) = (settings.isolation, caller.call.scope.holder)
         let rules = stateMemory.limit(settings.rules, for: forecast, in: partition, of: holder)
         let end = partition.end(for: isolation)
-        let offer = ShareOffer(from: forecast, before: end, rules, budget) {
+        let retry = share.retries.next(in: forecast, before: end, rules, at: now)
+        let offer = ShareOffer(from: forecast, before: end, rules, budget, retry: retry) {
             share.records.batch(from: $0, in: partition, under: isolation)
         }
         guard offer.spans.isEmpty else {
+            share.retries.didOffer(retry: retry, at: now)
             let action = ShareCommand.Action.acquire(member: caller.member, offer.spans, rules)
             stateMemory.addPending(recordCount: offer.newRecordCount, for: holder)
             return share.proposer.propose(action) { [self] in
@@ -151,6 +160,7 @@ final class SharePartitionLeader: RequestHandler {
                 )
             }
             count(acknowledgements)
+            share.retries.didAcknowledge(acknowledgements)
             completion(nil)
             share.deadLetters.run()
         }
@@ -182,26 +192,46 @@ final class SharePartitionLeader: RequestHandler {
         }
     }
 
-    func describe(_ group: ByteSlice, in id: GroupID) -> SharePeerResult {
+    /// Nil unless this node leads the partition.
+    func initializer(of group: ByteSlice, in id: GroupID) -> ShareInitializer? {
+        find(group, in: id)?.0.initializer
+    }
+
+    func describe(_ group: ByteSlice, in id: GroupID, isSubscribed: Bool) -> SharePeerResult {
         guard let replica = try? LocalReplica(of: id, on: shard) else {
             return SharePeerResult(.notLeaderOrFollower)
         }
         let proposer = ShareProposer(replica, group: group, context: context)
         var result = SharePeerResult(.none)
         result.leaderEpoch = proposer.epoch.number
-        guard let progress = proposer.progress(in: replica.partition) else { return result }
-        result.startOffset = progress.startOffset.number
-        result.lag = progress.lag(before: replica.partition.highWatermark)
+        let (start, end) = (replica.partition.logStartOffset, replica.partition.highWatermark)
+        if let progress = proposer.progress(in: replica.partition) {
+            (result.startOffset, result.lag) = (
+                progress.startOffset.number, progress.lag(before: end)
+            )
+        } else if isSubscribed {
+            (result.startOffset, result.lag) = (start.number, end - start)
+        }
         return result
     }
 
-    /// Takes care of the locks and dead letters that a partition has from an earlier leader or process.
+    /// Takes over the locks and dead letters of an earlier leader or process, and reports deleted records.
     func adopt(_ id: GroupID) {
         guard shard.servingTerm(id) != nil, let partition = shard.partition(id) else { return }
-        for group in partition.shareGroupIDs
-        where partition.share(of: group)?.needsLeader == true {
-            _ = find(group, in: id)
+        for group in partition.shareGroupIDs {
+            guard let stored = partition.share(of: group) else { continue }
+            if stored.undeliveredCount(before: partition.logStartOffset) > 0 {
+                find(group, in: id)?.0.proposer.propose(.expire)
+            } else if stored.needsLeader {
+                _ = find(group, in: id)
+            }
         }
+    }
+
+    /// The first record of a partition that a group has not finished.
+    func firstUnfinished(in id: GroupID) -> Offset? {
+        guard let partition = shard.partition(id) else { return nil }
+        return partition.shareGroupIDs.compactMap { partition.share(of: $0)?.startOffset }.min()
     }
 
     /// The first record of a partition that has yet to be copied to a dead-letter topic.
@@ -219,6 +249,10 @@ final class SharePartitionLeader: RequestHandler {
 
     /// Expires locks, writes dead letters, and forgets the groups that are not in use.
     func tick() {
+        if now >= nextIdleGroupCheck {
+            nextIdleGroupCheck = now + Limits.shareIdleGroupCheckNanoseconds
+            ShareTopicStarter(context: context).startIdleGroups()
+        }
         guard !sharesByKey.isEmpty, now >= nextCheck else { return }
         nextCheck = now + Limits.shareCheckNanoseconds
         for key in sharesByKey.keys.sorted() {
@@ -233,7 +267,9 @@ final class SharePartitionLeader: RequestHandler {
                 }
                 share.deadLetters.run()
             } else if isUnused, share.isIdle {
-                sharesByKey[key] = nil
+                // Without their pace, the first failing record would take the turns of the others.
+                let isFinished = partition?.share(of: key.group)?.ranges.isEmpty ?? true
+                if isFinished || share.retries.last == nil { sharesByKey[key] = nil }
             }
         }
     }

@@ -126,7 +126,15 @@ struct SharePeers: RequestHandler {
         let (id, finish) = (request.partition, { completion(SharePeerResult($0)) })
         switch request.operation {
         case .admit: completion(admit(group, to: id))
-        case .describe: completion(context.shares.describe(group, in: id))
+        case .describe(let isSubscribed):
+            completion(context.shares.describe(group, in: id, isSubscribed: isSubscribed))
+        case .start(let appliesOffsetReset, let stamp):
+            guard let initializer = context.shares.initializer(of: group, in: id) else {
+                return finish(.notLeaderOrFollower)
+            }
+            initializer.start(appliesOffsetReset: appliesOffsetReset, stamp: stamp) {
+                finish($0?.code ?? .none)
+            }
         case .reset(let offset, let stamp):
             context.shares.administer(
                 .reset(offset, stamp: stamp),
@@ -147,6 +155,9 @@ struct SharePeers: RequestHandler {
         guard let record = coordinator.group(group), !record.isEmpty,
             record.topic(topic.name)?.id == id.catalogID
         else { return SharePeerResult(.groupIDNotFound) }
+        guard record.topic(topic.name)?.partitionCount != 0 else {
+            return SharePeerResult(.coordinatorLoadInProgress)
+        }
         var result = SharePeerResult(.none)
         result.stamp = record.stamp
         return result

@@ -1,8 +1,10 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams
+internal import MartletTelemetry
 
 /// Proposes the commands of one share group in one partition, during one term of this node's leadership.
 ///
@@ -75,11 +77,28 @@ final class ShareProposer: RequestHandler {
             let result = completed.shareOutcome
             if case .success(let outcome) = result {
                 context.shareCounters.add(outcome.expiredCount, to: .expired)
+                reportLoss(of: outcome.deletedCount, .deleted)
             }
             completion(result)
         }
         let command = ShareCommand(group: group, epoch: epoch, action)
         shard.propose(command.commandKind, body: command.encoded, to: partitionID, for: waiter)
+    }
+
+    /// Counts and logs records that the group will never process.
+    func reportLoss(of count: Int64, _ event: ShareCounters.Event) {
+        guard count > 0 else { return }
+        context.shareCounters.add(count, to: event)
+        guard now >= context.shareCounters.nextLossWarning, let image = shard.metadata,
+            let (topic, index) = image.partition(of: partitionID)
+        else { return }
+        context.shareCounters.nextLossWarning = now + Limits.shareLossWarningNanoseconds
+        let name = image.tenancy.owner(of: topic.name)?.id.localID(of: group) ?? group
+        let fields: [LogRecord.Field] = [
+            .text("queue", name.text), .text("topic", topic.name),
+            .number("partition", UInt64(index)), .number(event.rawValue, UInt64(count)),
+        ]
+        context.shared.log.tell(LogRecord(.warn, "a queue skipped unfinished records", fields))
     }
 }
 

@@ -264,7 +264,12 @@ public struct GroupDefault: Sendable {
             Int64(ShareRules().lockMilliseconds),
             1_000...3_600_000
         ),
-        GroupDefault("share", "delivery.count.limit", Int64(ShareRules().deliveryLimit), 1...1_000),
+        GroupDefault(
+            "share",
+            "delivery.count.limit",
+            Int64(ShareLimits.promptDeliveriesMax),
+            1...1_000
+        ),
         GroupDefault(
             "share",
             "partition.max.record.locks",

@@ -236,7 +236,7 @@ import Testing
         let all = first..<max(first.next, partition.highWatermark)
         var rules = ShareRules()
         (rules.lockMilliseconds, rules.deliveryLimit, rules.locksMax) = (
-            .max, values.number(), 10_000
+            .max, values.number() as Int16, 10_000
         )
         let acknowledgement = ShareAcknowledgement(
             first..<first.next,

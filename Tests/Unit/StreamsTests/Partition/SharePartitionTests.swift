@@ -17,19 +17,21 @@ import Testing
         var records: [(state: State, count: Int16)] = Array(repeating: (.available, 0), count: 60)
         var rules = ShareRules()
 
+        private var limit: Int16 { rules.deliveryLimit ?? .max }
+
         mutating func release(where isReleased: (ByteSlice, _ until: Int64) -> Bool) {
             for (index, record) in records.enumerated() {
                 guard case .locked(let member, let until) = record.state, isReleased(member, until)
                 else { continue }
                 records[index].state =
-                    record.count >= rules.deliveryLimit ? .deadLetter : .available
+                    record.count >= limit ? .deadLetter : .available
             }
         }
 
         mutating func changeLeader() {
             for (index, record) in records.enumerated() {
                 guard case .locked = record.state else { continue }
-                records[index] = (.available, min(record.count, rules.deliveryLimit - 1))
+                records[index] = (.available, min(record.count, limit - 1))
             }
         }
 
@@ -45,7 +47,7 @@ import Testing
             }
             guard kind == .gap || held.count == offsets.count else { return false }
             for index in held {
-                let isLast = records[index].count >= rules.deliveryLimit
+                let isLast = records[index].count >= limit
                 records[index].state =
                     switch kind {
                     case .gap, .accept: .finished
@@ -125,7 +127,7 @@ import Testing
     @Test(arguments: 0..<12) func followsTheModel(seed: Int) throws {
         var (random, model, run) = (SeededGenerator(seed: seed), Model(), try Run())
         model.rules.lockMilliseconds = 200
-        model.rules.deliveryLimit = .random(in: 1...4, using: &random)
+        model.rules.deliveryLimit = Int16.random(in: 1...4, using: &random)
         model.rules.locksMax = .random(in: 5...40, using: &random)
         for _ in 0..<150 {
             run.time += .random(in: 0...20, using: &random)
