@@ -235,7 +235,7 @@ WAITS = [
     ("kafka", "Fetch", WAIT),
     ("kafka", "ShareFetch", f"{SHARE}, {WAIT}, acknowledgementBatches: []"),
     ("http", "GET /api/v1/topics/t/messages?order=oldest&partition=0&offset=1&wait_ms=30000", ""),
-    ("http", "GET /api/v1/keyspaces/default/changes?prefix=k&after=2&wait_ms=30000", ""),
+    ("http", "GET /api/v1/keyspaces/default/changes?prefix=k&after=1&wait_ms=30000", ""),
     ("http", "GET /api/v1/flag-sets/f/changes?wait_ms=30000", ""),
     ("http", "GET /api/v1/services/s?after=$version&wait_ms=30000", ""),
 ]

@@ -350,6 +350,8 @@ def test_a_cursor_and_a_binary_header_name_keep_their_meaning(tenants, acme, nam
     cursor = acme.get(path, partition=0)["tail_cursor"]
     assert acme.status("GET", path, order="oldest", partition=0, cursor=cursor) == 200
     assert acme.status("GET", path, order="oldest", partition=1, cursor=cursor) == 409
+    # Offset 0, without the topic's tag.
+    assert acme.status("GET", path, order="oldest", partition=0, cursor="AQ") == 409
     acme.delete(f"topics/{topic}")
     topic_with_two_leaders(tenants.acme, name)
     assert acme.status("GET", path, order="oldest", cursor=page["tail_cursor"]) == 409
@@ -484,12 +486,15 @@ def test_keys(tenants, root, acme):
     assert acme.get(f"{path}/key", key="a b+c")["lease"] == f"{lease:x}"
     assert values(acme.items(f"{path}/history", key="a b+c", limit=2)) == ["3", "2", "1"]
 
-    idle = acme.get(f"{path}/changes", prefix="/d", after=first)
+    assert acme.status("GET", f"{path}/changes", after=first) == 400
+    keyspace_id = acme.get(f"{path}/keys")["keyspace_id"]
+    changes = partial(acme.get, f"{path}/changes", prefix="/d", keyspace_id=keyspace_id)
+    idle = changes(after=first)
     assert idle == {"items": [], "revision": second + 1}
     for wait in (0, 20):
-        assert acme.get(f"{path}/changes", prefix="/d", after=idle["revision"], wait_ms=wait) == idle
+        assert changes(after=idle["revision"], wait_ms=wait) == idle
     with ThreadPoolExecutor() as pool:
-        waiting = pool.submit(acme.get, f"{path}/changes", prefix="/d", after=idle["revision"], wait_ms=30000)
+        waiting = pool.submit(changes, after=idle["revision"], wait_ms=30000)
         acme.delete(f"{path}/key", key="/d")
         assert [(item["type"], item["key"]["data"]) for item in waiting.result()["items"]] == [
             ("delete", "/d")
@@ -536,9 +541,9 @@ def test_no_cursor_of_a_keyspace_continues_in_another(tenants, acme, name, later
             acme.status("GET", f"{path}/{route}", **routes[route], cursor=cursors[route]) for route in routes
         }
 
-    released = {route: cursor.partition(".")[0] for route, cursor in cursors.items()}
-    assert statuses(path, cursors) == statuses(path, released) == {200}
-    assert statuses("keyspaces/default", cursors) == {409}
+    unbound = {route: cursor.partition(".")[0] for route, cursor in cursors.items()}
+    assert statuses(path, cursors) == {200}
+    assert statuses("keyspaces/default", cursors) == statuses(path, unbound) == {409}
     of_another_cluster = {
         route: re.sub("[0-9a-f]{32}/", "0" * 32 + "/", text) for route, text in cursors.items()
     }
@@ -596,7 +601,7 @@ def test_a_page_names_its_own_keyspace_although_the_node_stalls(make_cluster):
 
 
 @pytest.mark.long
-def test_older_nodes_get_no_keyspace_id_from_a_client(make_cluster):
+def test_cursors_are_bound_before_an_upgrade_is_finalized(make_cluster):
     cluster = stored_cluster(make_cluster, THIRD, flags=["--hold-feature-level"])
     node = cluster.nodes[0]
     add_http_listeners(node)
@@ -605,14 +610,10 @@ def test_older_nodes_get_no_keyspace_id_from_a_client(make_cluster):
     for key in (b"a", b"b"):
         cluster.etcd().put(key, b"")
 
-    def ids():
-        page = api.get("keyspaces/default/keys", limit=1)
-        return "keyspace_id" in page, "." in page["next_cursor"]
-
-    assert ids() == (False, False)
-    assert api.status("GET", "keyspaces/default/keys", cursor="Yg.foreign") == 409
-    wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
-    wait_until(lambda: ids() == (True, True), "the keyspace's ID")
+    cursor = api.get("keyspaces/default/keys", limit=1)["next_cursor"]
+    assert api.status("GET", "keyspaces/default/keys", cursor=cursor) == 200
+    api.post("keyspaces", {"name": "other"})
+    assert api.status("GET", "keyspaces/other/keys", cursor=cursor) == 409
 
 
 def test_tenants_users_and_acls(tenants, root):
@@ -652,11 +653,12 @@ def test_tenants_users_and_acls(tenants, root):
 
 def test_long_polls_are_limited_for_each_caller(tenants, root):
     api, done = AdminAPI.of(tenants.certificate("acme/admin")), threading.Event()
-    revision = api.get("keyspaces/default/keys")["revision"]
+    listed = api.get("keyspaces/default/keys")
+    position = {"after": listed["revision"], "keyspace_id": listed["keyspace_id"]}
 
     def poll():
         while not done.is_set():
-            api.status("GET", "keyspaces/default/changes", prefix="poll", after=revision, wait_ms=30000)
+            api.status("GET", "keyspaces/default/changes", prefix="poll", **position, wait_ms=30000)
 
     with ThreadPoolExecutor(32) as pool:
         polls = [pool.submit(poll) for _ in range(32)]

@@ -268,10 +268,11 @@ def waiting_reads(account, node):
     fetch = FetchRequest(
         version=11, replica_id=-1, rack_id="a", max_wait_ms=30_000, min_bytes=1, topics=topics
     )
+    position = {"after": revision, "keyspace_id": api.get("keyspaces/default/keys")["keyspace_id"]}
     return {
         "watch": lambda: next(watch),
         "fetch": lambda: bytes(kafka.call(fetch).responses[0].partitions[0].records or b""),
-        "changes": lambda: api.get("keyspaces/default/changes", after=revision, wait_ms=30_000),
+        "changes": lambda: api.get("keyspaces/default/changes", **position, wait_ms=30_000),
         "service": lambda: api.get("services/shop", after=version, wait_ms=30_000),
     }
 

@@ -23,9 +23,8 @@ struct KeyspaceIdentity {
     let caller: Caller
 
     /// Call it after a read, which authorizes the caller, and which a new keyspace may have served.
-    func isReplaced(since expected: String?) async throws(APIError) -> Bool {
-        guard let expected else { return false }
-        return id(in: try await caller.refreshed().metadata) != expected
+    func isReplaced(since expected: String) async throws(APIError) -> Bool {
+        id(in: try await caller.refreshed().metadata) != expected
     }
 
     /// Reads the page at a cursor of this keyspace, and adds the ID to the next cursor.
@@ -45,8 +44,9 @@ struct KeyspaceIdentity {
             var page = try await read(position, before)
             metadata = try await caller.refreshed().metadata
             let after = id(in: metadata)
-            guard parts.count == 1 || parts[1] == after else { throw Self.foreignCursor }
-            guard Self.hasIDs(metadata) else { return page }
+            guard parts == [""] || parts.count == 2 && parts[1] == after else {
+                throw Self.foreignCursor
+            }
             guard let after, after == before else { continue }
             page.nextCursor?.append("\(Self.separator)\(after)")
             return page
@@ -54,14 +54,11 @@ struct KeyspaceIdentity {
         throw APIError(.unavailable, "the keyspace is being replaced: retry")
     }
 
-    /// False until an upgrade is finalized, because an older node would reject a request with an ID.
-    private static func hasIDs(_ metadata: MetadataImage) -> Bool {
-        metadata.level ?? .first >= .valueFiles && metadata.identity != nil
-    }
-
+    /// A cluster gets its identity some time after its first start or a recovery.
     private func id(in metadata: MetadataImage) -> String? {
-        guard Self.hasIDs(metadata) else { return nil }
         let qualified = metadata.tenancy[caller.identity.tenant]?.qualify(name)
-        return qualified.flatMap(metadata.keyspace(named:)).flatMap(metadata.identity(of:))
+        return qualified.flatMap(metadata.keyspace(named:)).map {
+            metadata.identity(of: $0) ?? "\($0.group.number)"
+        }
     }
 }

@@ -151,7 +151,7 @@ struct TopicBrowser {
                 found[partition.index].map { $0 < 0 ? OffsetCursor.end : $0 }
             }
         case .cursor(let cursor):
-            guard cursor.topicTag ?? topicTag == topicTag else {
+            guard cursor.topicTag == topicTag else {
                 throw APIError(
                     .conflict,
                     "the cursor belongs to another topic or partition, or to a deleted topic: start again without it"
@@ -178,7 +178,7 @@ struct OffsetCursor: Equatable {
 
     let positions: [Int64]
 
-    /// 62 bits of the topic's ID and the chosen partition; nil in the cursors of released nodes.
+    /// 62 bits of the topic's ID and the chosen partition; nil in the cursors of release 0.1, which are rejected.
     var topicTag: Int64?
 
     var text: String {

@@ -116,13 +116,18 @@ enum KeyRoutes {
         guard let after = try request.integer("after", in: 0...APILimits.integerMax) else {
             throw APIError(.invalidRequest, "the query parameter after is missing")
         }
+        // Every keyspace begins at revision 1; a later one means nothing in another keyspace.
+        let expected = request["keyspace_id"]
+        guard expected != nil || after <= 1 else {
+            throw APIError(.invalidRequest, "give the keyspace_id of the key list along with after")
+        }
         let changes = try await keys.changes(
             after: after,
             prefix: request.bytes("prefix"),
             wait: request.wait
         )
         let identity = KeyspaceIdentity(name: try request.path(), caller: caller)
-        guard try await !identity.isReplaced(since: request["keyspace_id"]) else {
+        if let expected, try await identity.isReplaced(since: expected) {
             throw APIError(.compacted, "the keyspace has been replaced: list the keys again")
         }
         return changes
