@@ -20,6 +20,7 @@ extension Keyspace {
             guard case .finish = request.step else { return true }
             return histories.allSatisfy { survey.spend($0.keysHeld) }
         case .writeRows(let request): return survey.spend(request.changes.count / 2)
+        case .revert: return false
         case .useValueFiles: return histories.allSatisfy { survey.spend($0.history.log.count) }
         case .compact, .expireHistory, .leaseGrant, .leaseKeepAlive, .advanceTime, .alarm,
             .changeAccess:

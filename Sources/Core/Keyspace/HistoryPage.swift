@@ -1,4 +1,3 @@
-internal import MartletAccess
 internal import MartletBytes
 public import MartletKeyspaceModel
 public import MartletModel
@@ -20,9 +19,8 @@ extension Keyspace {
             try authorize(RangeRequest(key: request.key), by: login)
             try page.listVersions(query)
         case .deleted: try page.listDeleted()
-        case .differences(let query): try page.listDifferences(query, try permit(for: login))
         case .time(let query): page.findRevision(query)
-        case nil: break
+        case .differences, nil: break
         }
         return page.response
     }
@@ -37,7 +35,7 @@ private struct HistoryPage {
     private let now: Int64
     private var stepCount = 0
 
-    /// The bytes that were returned or compared.
+    /// The bytes that were returned.
     private var byteCount = 0
 
     init(_ request: HistoryRequest, of keyspace: Keyspace, now: Int64) {
@@ -53,8 +51,8 @@ private struct HistoryPage {
     }
 
     private var isFull: Bool {
-        let count = response.versions.count + response.differences.count
-        return request.limit > 0 && count >= request.limit || stepCount >= Limits.historyStepsMax
+        request.limit > 0 && response.versions.count >= request.limit
+            || stepCount >= Limits.historyStepsMax
             || byteCount >= Limits.historyPageBytes
     }
 
@@ -86,52 +84,6 @@ private struct HistoryPage {
             else { return }
             try page.add(last, followedBy: newest)
         }
-    }
-
-    mutating func listDifferences(_ query: DifferencesQuery, _ permit: Permit) throws(KeyspaceError)
-    {
-        guard min(query.earlier, query.later) >= oldest.number else { throw .compacted }
-        guard max(query.earlier, query.later) <= response.revision else { throw .futureRevision }
-        try visitKeys { (page, newest) throws(KeyspaceError) in
-            guard newest.position.revision.number > query.earlier else { return }
-            try page.compare(newest, query)
-        }
-        response.isWriteDenied = response.differences.contains {
-            (try? permit.checkWrite($0.key)) == nil
-        }
-    }
-
-    private mutating func compare(
-        _ newest: KeyVersion,
-        _ query: DifferencesQuery
-    ) throws(KeyspaceError) {
-        let earlier = liveVersion(newest, at: query.earlier)
-        let later = liveVersion(newest, at: query.later)
-        let current = newest.isTombstone ? nil : newest
-        stepCount += Limits.historyStepsPerItem
-        let value = try earlier.map(keyspace.history.value)
-        byteCount += newest.key.count + (value?.count ?? 0)
-        guard try !has(later, value) || earlier?.lease != later?.lease else { return }
-        let lease = earlier?.lease ?? LeaseID.none
-        response.differences.append(
-            KeyDifference(
-                key: newest.key,
-                existed: earlier != nil,
-                value: request.keysOnly ? .empty : value ?? .empty,
-                lease: lease.number,
-                hasLeaseEnded: lease != .none && !keyspace.leaseTable.contains(lease),
-                currentRevision: current?.position.revision.number ?? 0,
-                currentLease: current?.lease.number ?? 0,
-                hasSameValue: try has(current, value),
-                hasChangedSince: newest.position.revision.number > query.later
-            )
-        )
-    }
-
-    /// Nil stands for an absent key.
-    private func has(_ version: KeyVersion?, _ value: ByteSlice?) throws(KeyspaceError) -> Bool {
-        guard version?.value.byteCount == value?.count else { return false }
-        return try version.map(keyspace.history.value) == value
     }
 
     /// Visits each key's newest version until the page is full.

@@ -78,6 +78,8 @@ extension Keyspace {
         // A keyspace with users rejects every import, but answers the repeated end of its own.
         // A replacement is authorized before it is proposed.
         case .importKeyspace, .restoreKeyspace, .replaceKeyspace: return
+        // Its plan checks the keys that it writes.
+        case .revert: return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .changeAccess,
             .mirrorTxn, .mirrorImport:
             break
@@ -93,7 +95,8 @@ extension Keyspace {
             case .leaseRevoke(let request): try rights.check(LeaseID(request.id))
             case .compact, .changeAccess, .mirrorTxn, .mirrorImport: try permit.checkAll()
             case .leaseGrant, .expireLeases, .expireHistory, .advanceTime, .useValueFiles, .alarm,
-                .leaseKeepAlive, .importKeyspace, .restoreKeyspace, .replaceKeyspace, .writeRows:
+                .leaseKeepAlive, .importKeyspace, .restoreKeyspace, .replaceKeyspace, .writeRows,
+                .revert:
                 return
             }
         }

@@ -46,7 +46,8 @@ extension Keyspace {
             .mirrorImport(let request):
             if alarms.isCorrupt { throw .corrupt }
             if alarms.isShortOfSpace, Self.cost(of: request) > 0 { throw .noSpace }
-        case .deleteRange, .compact, .expireHistory, .leaseRevoke, .replaceKeyspace, .writeRows:
+        case .deleteRange, .compact, .expireHistory, .leaseRevoke, .replaceKeyspace, .writeRows,
+            .revert:
             if alarms.isCorrupt { throw .corrupt }
         case .leaseKeepAlive, .expireLeases, .advanceTime, .useValueFiles, .alarm, .changeAccess:
             return

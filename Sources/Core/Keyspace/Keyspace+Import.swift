@@ -148,7 +148,7 @@ extension Keyspace {
             .advanceTime, .useValueFiles:
             return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
-            .expireLeases, .expireHistory, .changeAccess, .mirrorTxn, .writeRows:
+            .expireLeases, .expireHistory, .changeAccess, .mirrorTxn, .writeRows, .revert:
             throw .importing(.inProgress)
         }
     }

@@ -30,7 +30,7 @@ extension Keyspace {
     /// Leases, users and compaction stay available, so that they can be prepared before a promotion.
     func rejectInMirror(_ command: KeyspaceCommand) throws(KeyspaceError) {
         switch command {
-        case .put, .deleteRange, .txn, .writeRows: throw .readOnly
+        case .put, .deleteRange, .txn, .writeRows, .revert: throw .readOnly
         case .mirrorTxn, .leaseGrant, .leaseRevoke, .expireLeases, .importKeyspace,
             .restoreKeyspace:
             if followsRevisions { throw .readOnly }

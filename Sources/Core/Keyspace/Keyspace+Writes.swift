@@ -42,9 +42,10 @@ extension Keyspace {
         guard history.liveVersion(of: request.key) != nil else { throw .keyNotFound }
     }
 
-    /// Writes a key; the request must already be validated.
+    /// Writes a key, with the value of `source` if there is one; the request must already be validated.
     mutating func put(
         _ request: PutRequest,
+        valueOf source: KeyVersion? = nil,
         _ writes: inout Writes
     ) throws(KeyspaceError) -> PutResponse {
         let position = writes.nextPosition()
@@ -52,7 +53,7 @@ extension Keyspace {
         let key = isCopying ? request.key.compacted : request.key
         // Capturing the whole request would add reference counting at every tree level.
         var given = VersionValue.resident(isCopying ? request.value.compacted : request.value)
-        if request.ignoreValue, let kept = history.liveVersion(of: key) {
+        if let kept = request.ignoreValue ? history.liveVersion(of: key) : source {
             given = try history.keptValue(of: kept)
         }
         let value = given

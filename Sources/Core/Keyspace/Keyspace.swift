@@ -90,7 +90,7 @@ public struct Keyspace: Sendable {
             if !alarms.isEmpty { try refuseAlarmed(command) }
             if isImporting { try rejectDuringImport(command) }
             if isMirror { try rejectInMirror(command) }
-            return .success(try execute(command, returnsValues: returnsValues))
+            return .success(try execute(command, by: login, returnsValues: returnsValues))
         } catch {
             precondition(error != .value(.evicted), "a command needs an evicted value")
             return .failure(error)
@@ -114,6 +114,7 @@ public struct Keyspace: Sendable {
 
     private mutating func execute(
         _ command: consuming KeyspaceCommand,
+        by login: Login,
         returnsValues: Bool
     ) throws(KeyspaceError) -> KeyspaceResponse {
         switch consume command {
@@ -132,6 +133,7 @@ public struct Keyspace: Sendable {
         case .advanceTime: .none
         case .useValueFiles(let layout): useValueFiles(layout)
         case .writeRows(let request): .txn(try write(request))
+        case .revert(let command): .reverted(try revert(command, by: login))
         case .alarm(let request): .alarm(try alarm(request))
         case .changeAccess(let change): .accessChanged(try changeAccess(change))
         case .importKeyspace(let request): .imported(try applyImport(request, from: .client))

@@ -29,6 +29,9 @@ public enum KeyspaceCommand: Sendable {
     /// The writes of a durable prefix's partition, which keep no history.
     indirect case writeRows(RowWrites)
 
+    /// Returns a range to the values of an earlier revision.
+    indirect case revert(RevertCommand)
+
     /// Raises, disarms or lists alarms.
     case alarm(AlarmRequest)
 

@@ -12,5 +12,6 @@ public enum KeyspaceResponse: Sendable, Equatable {
     case alarm(AlarmResponse)
     case accessChanged(ResponseHeader)
     case imported(ImportKeyspaceResponse)
+    indirect case reverted(RevertResponse)
     case none
 }

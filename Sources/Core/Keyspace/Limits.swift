@@ -82,6 +82,9 @@ enum Limits {
     /// The keys and values after which a page of history ends.
     static let historyPageBytes = 512 << 10
 
+    /// The keys that a revert's response names for each of its actions.
+    static let sampledKeysMax = 20
+
     /// The writes within this time share a span of the timeline.
     static let timeSpanMilliseconds: Int64 = 100
 

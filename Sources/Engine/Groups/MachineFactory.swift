@@ -36,6 +36,7 @@ struct MachineFactory {
         catalog.add([.mirrorImport], since: .isolation)
         catalog.add([.recordClock], since: .integrity)
         catalog.add([.useValueFiles, .addRows, .changeRows], since: .valueFiles)
+        catalog.add([.revert], since: .safeDefaults)
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog
     }

@@ -20,6 +20,7 @@ extension KeyspaceCommand {
         case .txn, .largeTxn, .mirrorTxn, .importKeyspace, .restoreKeyspace, .replaceKeyspace,
             .mirrorImport, .addRows:
             byteCount + byteCount / encodedItemBytesMin * itemBytes
+        case .revert: Int(Int32.max)
         default: 0
         }
     }
@@ -46,6 +47,8 @@ extension KeyspaceCommand {
                 let put = PutRequest(key: change.key, value: value)
                 return total + put.growth(inlineBytesMax: inlineBytesMax)
             }
+        case .revert(let command):
+            Int(clamping: command.cost &- (inlineBytesMax == .max ? 0 : command.fileBytes))
         case .leaseGrant: Self.itemBytes
         case .importKeyspace(let request), .restoreKeyspace(let request),
             .replaceKeyspace(let request), .mirrorImport(let request):
@@ -61,6 +64,11 @@ extension KeyspaceCommand {
             .advanceTime, .useValueFiles, .alarm:
             0
         }
+    }
+
+    /// The bytes that the command brings into memory, given its encoded size.
+    func writtenBytes(byteCount: Int) -> Int {
+        if case .revert(let command) = self { Int(clamping: command.cost) } else { byteCount }
     }
 
     /// Copies the puts that are less than half of the encoded command.

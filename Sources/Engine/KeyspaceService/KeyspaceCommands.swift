@@ -58,6 +58,9 @@ extension CommandKind {
     /// A durable prefix's `RowWrites` that need room, and those that do not.
     public static let addRows = CommandKind(28)
     public static let changeRows = CommandKind(29)
+
+    /// Returns a range to the values of an earlier revision.
+    public static let revert = CommandKind(30)
 }
 
 extension KeyspaceCommand {
@@ -79,6 +82,7 @@ extension KeyspaceCommand {
         case .useValueFiles: self = .useValueFiles(try InitialLayoutCodec.decode(body))
         case .addRows, .changeRows:
             self = .writeRows(try RowCodec.decode(body, needsRoom: kind == .addRows))
+        case .revert: self = .revert(try RevertCommand(decoding: body))
         case .alarm: self = .alarm(try AlarmRequest(decoding: body))
         case .changeAccess: self = .changeAccess(try AccessChange(decoding: body))
         case .importKeyspace: self = .importKeyspace(try ImportKeyspaceRequest(decoding: body))

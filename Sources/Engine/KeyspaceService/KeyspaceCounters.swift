@@ -30,7 +30,7 @@ public struct KeyspaceCounters: Sendable, Equatable {
             puts += 1
             putBytes += UInt64(request.key.count + request.value.count)
         case .deleteRange: deletes += 1
-        case .writeRows: transactions += 1
+        case .writeRows, .revert: transactions += 1
         case .leaseRevoke: leasesRevoked += 1
         case .txn, .mirrorTxn, .leaseGrant, .leaseKeepAlive: count(response)
         case .compact, .expireHistory, .expireLeases, .advanceTime, .alarm, .changeAccess,
@@ -45,7 +45,7 @@ public struct KeyspaceCounters: Sendable, Equatable {
         case .leaseGrant(let response): countLease(seconds: response.ttl)
         case .leaseKeepAlive(let response): if response.ttl > 0 { leasesRenewed += 1 }
         case .put, .deleteRange, .compaction, .leaseRevoke, .alarm, .accessChanged, .imported,
-            .none:
+            .reverted, .none:
             return
         }
     }

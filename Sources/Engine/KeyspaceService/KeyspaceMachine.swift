@@ -432,7 +432,8 @@ extension KeyspaceMachine {
             return .awaitingWatches
         }
         if service.cache.isOverfull, KeyspaceCommand.growthBound(of: kind, byteCount: 1) > 0 {
-            let byteCount = cacheGrowth(byWriteOf: committed.body.count, in: replica)
+            let written = command.writtenBytes(byteCount: committed.body.count)
+            let byteCount = cacheGrowth(byWriteOf: written, in: replica)
             if values.delaysWrite(adding: byteCount) {
                 service.cache.counters.throttledCommands += 1
                 return .awaitingFlush(byteCount: byteCount)

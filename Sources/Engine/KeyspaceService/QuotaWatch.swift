@@ -14,7 +14,7 @@ struct QuotaWatch {
     mutating func noteExcess(after kind: CommandKind, alarms: AlarmTable) {
         guard !alarms.isShortOfSpace else { return }
         if kind == .put || kind == .txn || kind == .largeTxn || kind == .mirrorTxn
-            || kind == .leaseGrant
+            || kind == .leaseGrant || kind == .revert
         {
             isExceeded = true
         }

@@ -791,7 +791,7 @@ paths:
                 required: [revision, prefixes]
                 properties:
                   revision: {type: integer}
-                  keyspace_id: {type: string, description: Differs from that of an earlier keyspace of this name. It is absent until an upgrade to 0.2.0 is finalized.}
+                  keyspace_id: {type: string, description: Differs from that of an earlier keyspace of this name.}
                   items: {type: array, items: {$ref: "#/components/schemas/KeyValue"}}
                   prefixes: {type: array, items: {$ref: "#/components/schemas/Bytes"}}
         default: {$ref: "#/components/responses/Error"}
@@ -861,7 +861,7 @@ paths:
     parameters: [{$ref: "#/components/parameters/name"}]
     post:
       operationId: revertKeys
-      summary: Returns a key or a prefix to a revision or a time; keys that changed meanwhile are skipped, with status 409.
+      summary: Returns a key or a prefix to a revision or a time, in one revision or not at all.
       tags: [keys]
       requestBody:
         required: true
@@ -870,7 +870,7 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              description: Give `key` or `prefix`, and one target. To carry out a dry run or continue after a failure, send its `to_revision` and `from_revision`.
+              description: Give `key` or `prefix`, and one target. To carry out a dry run, send its `to_revision` and `from_revision`.
               properties:
                 key: {$ref: "#/components/schemas/BytesInput"}
                 prefix: {$ref: "#/components/schemas/BytesInput"}
@@ -878,6 +878,7 @@ paths:
                 to_time: {type: integer, minimum: 1, description: Milliseconds since 1970.}
                 to_age_ms: {type: integer, minimum: 1}
                 from_revision: {type: integer, minimum: 1, description: The last revision to undo; the current one by default.}
+                skip_changed: {type: boolean, description: "Leaves out the keys that changed after `from_revision`, which otherwise cause status 409."}
                 drop_ended_leases: {type: boolean, description: Keys whose lease has ended return without one.}
                 dry_run: {type: boolean}
                 accept: {type: array, items: {type: string}}
@@ -909,7 +910,7 @@ paths:
       tags: [keys]
       parameters:
         - {name: after, in: query, required: true, description: "The `revision` of the last response or of a key list.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
-        - {name: keyspace_id, in: query, description: "That of the key list, so that the revision is not taken for one of a later keyspace of this name.", schema: {type: string}}
+        - {name: keyspace_id, in: query, description: "That of the key list; required if `after` is above 1.", schema: {type: string}}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/encoding"}
         - {$ref: "#/components/parameters/wait"}

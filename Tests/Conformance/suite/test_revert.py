@@ -1,16 +1,19 @@
 """The history of deleted keys, and reverts in the CLI, the admin API and the console."""
 
 import json
+import random
 import re
 import time
+from collections import Counter
 from datetime import UTC, datetime
 
 import pytest
 from playwright.sync_api import expect
 
-from harness import Process, rpc, run, wait_until
+from harness import rpc, run
 from harness.admin import AdminAPI, console_url, with_admin_api
 from harness.console import Console, chromium
+from harness.values import TINY_CACHE, hash_of, wait_for_eviction
 
 
 @pytest.fixture(scope="module")
@@ -65,8 +68,38 @@ def test_a_deleted_prefix_is_found_and_reverted(tenants):
 
     etcd.put(first, b"newer")
     undone = follow(tenants.cluster, done.stderr, "undo this", root.env, check=False)
-    assert undone.returncode == 1 and "skipped 1 key" in undone.stderr
+    assert undone.returncode == 1 and "1 key changed" in undone.stderr and "\x1b" not in undone.stderr
+    assert contents(etcd, b"it") == {first: b"newer", second: b"2"}
+    follow(tenants.cluster, done.stderr.replace(" --from", " --skip-changed --from"), "undo this", root.env)
     assert contents(etcd, b"it") == {first: b"newer", new: b"3"}
+
+
+def fill(etcd, prefix, count, value):
+    for start in range(0, count, 100):
+        puts = [
+            rpc.PutRequest(key=prefix + b"%06d" % each, value=value) for each in range(start, start + 100)
+        ]
+        done = etcd.kv.Txn(rpc.TxnRequest(success=[rpc.RequestOp(request_put=put) for put in puts]))
+    return done.header.revision
+
+
+@pytest.mark.parametrize("front", ["cli", "api"])
+def test_a_revert_is_one_revision(tenants, front):
+    root, etcd, prefix = tenants.root, tenants.root.etcd(), f"whole-{front}/"
+    good = fill(etcd, prefix.encode(), 1000, b"old" * 1000)
+    before = contents(etcd, prefix.encode())
+    root.cli("kv", "del", prefix + "0000", "--prefix")
+    fill(etcd, prefix.encode() + b"new", 200, b"")
+    last = etcd.put(prefix.encode() + b"000500", b"new").header.revision
+    if front == "cli":
+        done = json.loads(root.cli("kv", "revert", prefix, "--prefix", "--to", good, "-o", "json").stdout)
+    else:
+        body = {"prefix": {"data": prefix}, "to_revision": good}
+        done = AdminAPI.of(root).post("keyspaces/default/revert", body)
+    assert done["counts"] == {"recreate": 100, "overwrite": 1, "delete": 200, "conflict": 0, "lease_ended": 0}
+    assert done["undo"] == {"to_revision": last, "from_revision": last + 1}
+    assert contents(etcd, prefix.encode()) == before
+    assert etcd.put(b"next", b"").header.revision == last + 2
 
 
 def test_the_console_restores_deleted_keys(tenants):
@@ -98,7 +131,7 @@ def test_the_console_restores_deleted_keys(tenants):
         expect(console.rows("Changes")).to_have_count(1)
         etcd.put(b"web/b", b"newer")
         console.submit()
-        expect(console.dialog.get_by_role("alert")).to_contain_text("changed meanwhile")
+        expect(console.dialog.get_by_role("alert")).to_contain_text("nothing was reverted")
         assert etcd.get(b"web/b") == b"newer"
 
 
@@ -175,31 +208,49 @@ def test_times_survive_leader_changes_and_restarts(make_cluster):
 
 
 @pytest.mark.long
-def test_a_large_revert_continues_after_a_kill(make_cluster, tmp_path):
-    cluster = make_cluster(1)
-    etcd, (node,) = cluster.etcd(), cluster.nodes
-    for start in range(0, 100_000, 125):
-        puts = [rpc.PutRequest(key=b"k/%06d" % each, value=b"v") for each in range(start, start + 125)]
-        etcd.kv.Txn(rpc.TxnRequest(success=[rpc.RequestOp(request_put=put) for put in puts]))
+@pytest.mark.parametrize(
+    ("flags", "cause", "status"),
+    [
+        (["--memory", "512MiB"], "one revert may write", 413),
+        (["--quota-backend-bytes", "60000000"], "quota", 409),
+    ],
+)
+def test_a_revert_beyond_a_limit_has_no_effect(make_cluster, flags, cause, status):
+    cluster = make_cluster(1, flags=[*flags, "--admin-api", "anonymous"])
+    etcd, api = cluster.etcd(), AdminAPI(f"http://{cluster.nodes[0].http}")
+    good = fill(etcd, b"k/", 4000, bytes(10_000))
+    cluster.cli("kv", "del", "k/", "--prefix")
+    for words in ([], ["--dry-run"]):
+        assert cause in refusal(cluster, "k/", "--prefix", "--to", good, *words)
+    body = {"prefix": {"data": "k/"}, "to_revision": good}
+    assert api.status("POST", "keyspaces/default/revert", body) == status
+    assert etcd.put(b"no alarm", b"").header.revision == good + 2
+    assert "reverted 1000 keys" in cluster.cli("kv", "revert", "k/001", "--prefix", "--to", good).stdout
+
+
+@pytest.mark.long
+def test_a_large_revert_from_disk_reaches_watchers_and_survives_a_kill(make_cluster):
+    cluster = make_cluster(3, flags=TINY_CACHE)
+    etcd, node = cluster.etcd(cluster.nodes[0]), cluster.nodes[0]
+    fill(etcd, b"k/", 50_000, random.randbytes(1000))
     largest = rpc.PutRequest(key=b"k/large", value=bytes((3 << 19) - 13))
     assert largest.ByteSize() == 3 << 19
     etcd.kv.Put(largest)
     moment = quiet_moment()
-    flushed = set(node.data.rglob("*.values"))
     cluster.cli("kv", "del", "k/", "--prefix")
-    # These fill the log and change nothing, so the timeline must come back from a snapshot.
-    filler = rpc.RequestOp(request_put=rpc.PutRequest(key=b"x", value=bytes(1 << 20)))
-    for _ in range(260):
-        etcd.kv.Txn(rpc.TxnRequest(failure=[filler]))
-    wait_until(lambda: set(node.data.rglob("*.values")) - flushed)
-    node.restart()
-    etcd = cluster.etcd()
-
-    def count():
-        return etcd.kv.Range(rpc.RangeRequest(key=b"k/", range_end=b"k0", count_only=True)).count
-
-    with Process(cluster.cli_command("kv", "revert", "k/", "--prefix", "--to", moment), tmp_path / "log"):
-        wait_until(count)
-    assert count() < 100_000
-    follow(cluster, (tmp_path / "log").read_text(), "continue with")
-    assert count() == 100_001 and etcd.get(largest.key) == largest.value
+    wait_for_eviction(node)
+    create = rpc.WatchCreateRequest(key=b"k/", range_end=b"k0", fragment=True)
+    watch = etcd.watch.Watch(iter([rpc.WatchRequest(create_request=create)]))
+    before = next(watch).header.revision
+    cluster.cli("kv", "revert", "k/", "--prefix", "--to", moment, "--timeout", 60)
+    revisions = Counter()
+    while revisions.total() < 50_001:
+        response = next(watch)
+        assert not response.canceled
+        revisions.update(event.kv.mod_revision for event in response.events)
+    assert revisions == {before + 1: 50_001}
+    expected = hash_of(etcd)
+    node.kill()
+    node.start()
+    assert [hash_of(cluster.etcd(each)) for each in cluster.nodes] == [expected] * 3
+    assert cluster.etcd(node).get(largest.key) == largest.value

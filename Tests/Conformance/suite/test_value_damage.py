@@ -82,7 +82,7 @@ def test_a_replay_compares_and_keeps_a_lost_value(make_cluster):
     node, client = cluster.nodes[0], cluster.etcd()
     write(client, NUMBERS)
     wait_for_eviction(node)
-    compare = rpc.Compare(key=key(3), target="VALUE", value=value(3))
+    compare = rpc.Compare(key=key(3), target="VALUE", result="NOT_EQUAL", value=value(4))
     put = rpc.RequestOp(request_put=rpc.PutRequest(key=key(3), ignore_value=True))
     assert client.kv.Txn(rpc.TxnRequest(compare=[compare], success=[put])).succeeded
     before = hash_of(client)
@@ -93,12 +93,14 @@ def test_a_replay_compares_and_keeps_a_lost_value(make_cluster):
 
 
 @pytest.mark.long
-def test_a_replay_that_orders_a_lost_value_halts_until_the_loss_is_accepted(make_cluster):
+@pytest.mark.parametrize("result", ["GREATER", "EQUAL"])
+def test_a_replay_that_needs_a_lost_value_halts_until_the_loss_is_accepted(make_cluster, result):
     cluster = make_cluster(1, flags=TINY_CACHE)
     node, client = cluster.nodes[0], cluster.etcd()
     write(client, NUMBERS)
     wait_for_eviction(node)
-    compare = rpc.Compare(key=key(3), target="VALUE", result="GREATER", value=b"\0")
+    given = value(3) if result == "EQUAL" else b"\0"
+    compare = rpc.Compare(key=key(3), target="VALUE", result=result, value=given)
     put = rpc.RequestOp(request_put=rpc.PutRequest(key=b"flag"))
     assert client.kv.Txn(rpc.TxnRequest(compare=[compare], success=[put])).succeeded
     node.kill()

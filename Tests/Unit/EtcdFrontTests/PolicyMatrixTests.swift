@@ -46,7 +46,7 @@ import Testing
         case .txn, .leaseTimeToLive, .status, .alarm: readers.union(writers)
         case .range, .rangeStream, .readHistory, .watch, .leaseLeases, .leader, .observe: readers
         case .put, .deleteRange, .leaseGrant, .leaseRevoke, .leaseKeepAlive, .unlock: writers
-        case .lock, .campaign, .proclaim, .resign: editors
+        case .lock, .campaign, .proclaim, .resign, .revert: editors
         case .compact, .defragment, .hash, .hashKV, .snapshot, .moveLeader, .authEnable,
             .authDisable, .authStatus, .userAdd, .userGet, .userList, .userDelete,
             .userChangePassword, .userGrantRole, .userRevokeRole, .roleAdd, .roleGet, .roleList,

@@ -20,6 +20,13 @@ private final class TwinSource: ValueSource {
     }
 }
 
+/// Has established that every value is lost.
+private final class LostSource: ValueSource {
+    func value(of handle: ValueHandle) throws(ValueError) -> ByteSlice { throw .unreadable(handle) }
+
+    func isLost(_ handle: ValueHandle) -> Bool { true }
+}
+
 struct EvictionTests {
     private let id = HistoryID(seed: 7)
     private var keyspace = Keyspace()
@@ -75,6 +82,55 @@ struct EvictionTests {
         #expect(throws: ValueError.self) {
             try failing.applying(command, at: .zero, returnsValues: false)
         }
+    }
+
+    /// The bytes are a multiple of CRC-32C's polynomial, so XORing them into a value keeps its checksum.
+    private static let collision = ByteSlice(
+        zip("value".utf8, [0xf1, 0x76, 0xec, 0x05, 0x01] as [UInt8]).map { $0 ^ $1 }
+    )
+
+    @Test(arguments: ["value", collision, "other", "longer"] as [ByteSlice], [true, false])
+    mutating func aLostValueDecidesOnlyThatItDiffers(given: ByteSlice, isEqual: Bool) throws {
+        try #require(ValueDigest(of: Self.collision) == ValueDigest(of: "value"))
+        keyspace.put("a", "value")
+        evictAll()
+        let compare = Compare(
+            result: isEqual ? .equal : .notEqual,
+            target: .value,
+            key: "a",
+            targetUnion: .value(given)
+        )
+        let command = KeyspaceCommand.txn(TxnRequest(compare: [compare], success: [.delete("a")]))
+        let applied = try? keyspace.reading(from: LostSource()).applying(command, at: .zero)
+        let isUnknown = given == "value" || given == Self.collision
+        #expect(applied?.keyspace.keyCount == (isUnknown ? nil : isEqual ? 1 : 0))
+    }
+
+    @Test mutating func aRevertComparesAndCopiesEvictedValues() throws {
+        for key: ByteSlice in ["a", "b", "c"] { keyspace.put(key, "value") }
+        let to = keyspace.revision.number
+        for (key, value) in [("a", Self.collision), ("b", "value"), ("c", "new")]
+            as [(ByteSlice, ByteSlice)]
+        {
+            keyspace.put(key, value)
+        }
+        let twin = keyspace
+        let request = RevertRequest(key: "a", rangeEnd: "z", toRevision: to, fromRevision: to + 3)
+        let plan = try twin.plan(request, by: .none, bytesMax: .max)
+        #expect(plan.overwritten?.first == ["a", "c"] && plan.fileBytes == 10)
+        let command = KeyspaceCommand.revert(RevertCommand(request: request, cost: plan.cost))
+        evictAll()
+        let (reverted, _) = try keyspace.reading(from: TwinSource(twin)).applying(
+            command,
+            at: .zero
+        )
+        var expected = twin
+        _ = expected.apply(command, at: .zero)
+        #expect(expected.texts() == ["a=value", "b=value", "c=value"])
+        #expect(reverted.contentHash == expected.contentHash && reverted.revision.number == to + 4)
+        let lost = keyspace.reading(from: LostSource())
+        #expect(throws: KeyspaceError.self) { try lost.plan(request, by: .none, bytesMax: .max) }
+        #expect(throws: ValueError.self) { try lost.applying(command, at: .zero) }
     }
 
     @Test mutating func anAdmittedValueIsServedUntilItIsEvicted() {

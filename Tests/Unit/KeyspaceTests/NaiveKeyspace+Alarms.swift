@@ -33,7 +33,7 @@ extension NaiveKeyspace {
         case .put, .leaseGrant: isGrowth = true
         case .txn(let request), .mirrorTxn(let request):
             isGrowth = (request.success + request.failure).contains(where: puts)
-        case .deleteRange, .compact, .expireHistory, .leaseRevoke, .writeRows: break
+        case .deleteRange, .compact, .expireHistory, .leaseRevoke, .writeRows, .revert: break
         case .leaseKeepAlive, .expireLeases, .advanceTime, .useValueFiles, .alarm, .changeAccess,
             .importKeyspace,
             .restoreKeyspace, .replaceKeyspace, .mirrorImport:

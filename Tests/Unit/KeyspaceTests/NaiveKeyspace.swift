@@ -117,7 +117,7 @@ struct NaiveKeyspace {
         case .changeAccess, .importKeyspace, .restoreKeyspace, .replaceKeyspace, .mirrorImport,
             .mirrorTxn:
             return .none
-        case .advanceTime, .useValueFiles, .writeRows: return .none
+        case .advanceTime, .useValueFiles, .writeRows, .revert: return .none
         case .alarm(let request): return .alarm(alarm(request))
         }
     }

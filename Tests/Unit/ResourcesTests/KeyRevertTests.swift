@@ -13,8 +13,6 @@ private final class ModelStore: HistoryStore {
         let lease: Int64
     }
 
-    struct Interruption: Error {}
-
     static let keys = (0..<12).map { ByteSlice("\($0 < 9 ? "a" : "b")/\($0)") }
 
     var keyspace = Keyspace()
@@ -24,8 +22,8 @@ private final class ModelStore: HistoryStore {
     /// What the random writer has last done to each key, since this was cleared.
     var written: [ByteSlice: Entry?] = [:]
 
-    /// The percentage of commits that race with a write, and of those that lose their response.
-    var troublePercent = 0
+    /// Runs between a revert's proposal and its place in the log.
+    var beforeApply: () throws -> Void = {}
 
     var revision: Int64 { keyspace.revision.number }
     var current: [ByteSlice: Entry] { states[revision] ?? [:] }
@@ -61,34 +59,37 @@ private final class ModelStore: HistoryStore {
         return try keyspace.read(request, by: .none, now: 0)
     }
 
-    func commit(_ request: TxnRequest) throws -> CommitOutcome {
-        guard request.success.count <= 3 else { return .tooLarge }
-        if number(1...100) <= troublePercent { try writeAtRandom() }
-        guard case .txn(let response) = try apply(.txn(request)), response.succeeded else {
-            return .outdated
-        }
-        if number(1...100) <= troublePercent { throw Interruption() }
-        return .committed(revision: revision)
+    func revert(_ request: RevertRequest) throws -> RevertResponse {
+        let plan = try keyspace.plan(request, by: .none, bytesMax: .max)
+        if request.isDryRun || plan.isRefused { return plan }
+        try beforeApply()
+        let before = revision
+        guard
+            case .reverted(let response) = try apply(
+                .revert(RevertCommand(request: request, cost: plan.cost))
+            )
+        else { preconditionFailure("not the response to a revert") }
+        #expect(response.revision == 0 ? revision == before : response.revision == before + 1)
+        #expect(revision <= before + 1)
+        return response
     }
 
-    func revert(
+    func plan(
         _ prefix: ByteSlice = "a/",
         to: Int64,
         from: Int64? = nil,
+        skipsChanged: Bool = false,
         dropsEndedLeases: Bool = false
-    ) async throws -> RevertRun {
-        var run = RevertRun(
-            try await KeyRevert(
-                KeyScope(prefix, isPrefix: true),
-                in: "default",
-                to: .revision(to),
-                from: from,
-                dropsEndedLeases: dropsEndedLeases,
-                reading: self
-            )
+    ) async throws -> KeyRevert {
+        try await KeyRevert(
+            KeyScope(prefix, isPrefix: true),
+            in: "default",
+            to: .revision(to),
+            from: from,
+            skipsChanged: skipsChanged,
+            dropsEndedLeases: dropsEndedLeases,
+            reading: self
         )
-        try await run.run(in: self)
-        return run
     }
 }
 
@@ -109,38 +110,55 @@ struct KeyRevertTests {
                 expected[key] = store.states[to]?[key]
             }
         }
-        let run = try await store.revert(to: to, dropsEndedLeases: drops)
+        let revert = try await store.plan(to: to, dropsEndedLeases: drops)
+        #expect(store.current == before)
+        let done = try await revert.run(in: store)
         let changed = ModelStore.keys.filter { before[$0] != expected[$0] }
         #expect(store.current == expected)
-        #expect(run.done.writeCount == changed.count && run.missedCount == 0)
-        #expect(RevertAction.allCases.allSatisfy { run.done[$0] == run.revert.expected[$0] })
+        #expect(done.writeCount == changed.count)
+        #expect(RevertAction.allCases.allSatisfy { done[$0] == revert.expected[$0] })
         let isLeased = changed.contains { before[$0]?.lease == 1 || expected[$0]?.lease == 1 }
-        #expect(run.revert.plan.namesToAccept.contains("leased-keys") == isLeased)
-        if let undo = run.undoRevisions { _ = try await store.revert(to: undo.to, from: undo.from) }
+        #expect(revert.plan.namesToAccept.contains("leased-keys") == isLeased)
+        if let undo = done.undoRevisions {
+            _ = try await store.plan(to: undo.to, from: undo.from).run(in: store)
+        }
         #expect(store.current == before)
     }
 
-    @Test(arguments: 0..<100)
-    func aRepeatedRevertKeepsAndReportsConcurrentChanges(seed: Int) async throws {
+    @Test(arguments: 0..<60, [false, true])
+    func aConcurrentChangeRefusesAllOfItUnlessSkipped(seed: Int, skips: Bool) async throws {
         let store = ModelStore(seed: seed)
         for _ in 0..<40 { try store.writeAtRandom() }
         let (to, from, before) = (store.number(1...30), store.revision, store.current)
         let target = try #require(store.states[to])
-        (store.written, store.troublePercent) = ([:], 40)
-        while true {
-            do {
-                _ = try await store.revert("", to: to, from: from)
-                break
-            } catch is ModelStore.Interruption {}
-        }
-        var expected = target
+        let revert = try await store.plan("", to: to, skipsChanged: skips)
+        store.written = [:]
+        store.beforeApply = { [unowned store] in try store.writeAtRandom() }
+        var done: RevertTally?
+        do { done = try await revert.run(in: store) } catch RevertError.changed {}
+        let conflictCount = store.written.count { target[$0] != before[$0] && target[$0] != $1 }
+        #expect((done == nil) == (conflictCount > 0 && !skips))
+        var expected = done == nil ? before : target
         for (key, entry) in store.written { expected[key] = entry }
         #expect(store.current == expected)
-        let last = try await store.revert("", to: to, from: from)
-        let skipped = ModelStore.keys.count {
-            target[$0] != before[$0] && target[$0] != expected[$0]
+        guard let done else { return }
+        #expect(done[.conflict] == conflictCount)
+        let repeated = try await store.plan("", to: to, from: from, skipsChanged: skips)
+        #expect(repeated.expected.writeCount == 0)
+    }
+
+    @Test func aLeaseThatEndsAfterThePlanRefusesAllOfIt() async throws {
+        let store = ModelStore(seed: 0)
+        try store.apply(.leaseGrant(LeaseGrantRequest(ttl: 60, id: 1)))
+        try store.apply(.put(PutRequest(key: "a/1", lease: 1)))
+        try store.apply(.put(PutRequest(key: "a/2")))
+        try store.apply(.deleteRange(DeleteRangeRequest(key: "a", rangeEnd: "b")))
+        let revert = try await store.plan(to: 3)
+        store.beforeApply = { [unowned store] in
+            try store.apply(.leaseRevoke(LeaseRevokeRequest(id: 1)))
         }
-        #expect(last.missedCount == skipped && last.done.writeCount == 0)
+        await #expect(throws: RevertError.outdated) { try await revert.run(in: store) }
+        #expect(store.current.isEmpty)
     }
 
     @Test(arguments: 0..<20)
@@ -174,9 +192,9 @@ struct KeyRevertTests {
         let (store, key) = (ModelStore(seed: 0), ByteSlice("__martlet_mirror/checkpoint"))
         let put = RequestOp(request: .requestPut(PutRequest(key: key)))
         try store.apply(.mirrorTxn(TxnRequest(success: [put])))
-        await #expect(throws: RevertError.mirror) { try await store.revert("", to: 1) }
+        await #expect(throws: RevertError.mirror) { try await store.plan("", to: 1) }
         let promote = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
         try store.apply(.mirrorTxn(TxnRequest(success: [promote])))
-        #expect(try await store.revert("", to: 2).done.count == 0)
+        #expect(try await store.plan("", to: 2).expected.count == 0)
     }
 }

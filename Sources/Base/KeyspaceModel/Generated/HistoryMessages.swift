@@ -51,15 +51,9 @@ public struct DeletedQuery: Sendable, Equatable {
     public init() {}
 }
 
-/// The keys whose value or lease differs between two revisions, in key order.
+/// Rejected: the first step of a revert by release 0.2.
 public struct DifferencesQuery: Sendable, Equatable {
-    public var earlier: Int64
-    public var later: Int64
-
-    public init(earlier: Int64 = 0, later: Int64 = 0) {
-        self.earlier = earlier
-        self.later = later
-    }
+    public init() {}
 }
 
 /// The revision that was current at a time.
@@ -79,7 +73,6 @@ public struct HistoryResponse: Sendable, Equatable {
     /// The oldest readable revision.
     public var oldestRevision: Int64
     public var versions: [PastVersion]
-    public var differences: [KeyDifference]
     /// The `key` of the next page of keys; empty at the end.
     public var nextKey: ByteSlice
     /// The `revision` of the next page of versions; 0 at the end.
@@ -88,29 +81,23 @@ public struct HistoryResponse: Sendable, Equatable {
     public var dated: DatedRevision?
     /// Whether the keyspace is a mirror's read-only target.
     public var isMirror: Bool
-    /// Whether the caller may not write one of the page's differences.
-    public var isWriteDenied: Bool
 
     public init(
         revision: Int64 = 0,
         oldestRevision: Int64 = 0,
         versions: [PastVersion] = [],
-        differences: [KeyDifference] = [],
         nextKey: ByteSlice = .empty,
         nextRevision: Int64 = 0,
         dated: DatedRevision? = nil,
-        isMirror: Bool = false,
-        isWriteDenied: Bool = false
+        isMirror: Bool = false
     ) {
         self.revision = revision
         self.oldestRevision = oldestRevision
         self.versions = versions
-        self.differences = differences
         self.nextKey = nextKey
         self.nextRevision = nextRevision
         self.dated = dated
         self.isMirror = isMirror
-        self.isWriteDenied = isWriteDenied
     }
 }
 
@@ -135,45 +122,6 @@ public struct PastVersion: Sendable, Equatable {
     }
 }
 
-/// Compares a key at the earlier revision with its current state.
-public struct KeyDifference: Sendable, Equatable {
-    public var key: ByteSlice
-    /// Whether the key existed at the earlier revision, with this value and lease.
-    public var existed: Bool
-    public var value: ByteSlice
-    public var lease: Int64
-    public var hasLeaseEnded: Bool
-    /// The current mod revision; 0 if the key does not exist.
-    public var currentRevision: Int64
-    public var currentLease: Int64
-    /// Whether the key has its earlier value now, or is absent as it was then.
-    public var hasSameValue: Bool
-    /// Whether the key was written or deleted after the later revision.
-    public var hasChangedSince: Bool
-
-    public init(
-        key: ByteSlice = .empty,
-        existed: Bool = false,
-        value: ByteSlice = .empty,
-        lease: Int64 = 0,
-        hasLeaseEnded: Bool = false,
-        currentRevision: Int64 = 0,
-        currentLease: Int64 = 0,
-        hasSameValue: Bool = false,
-        hasChangedSince: Bool = false
-    ) {
-        self.key = key
-        self.existed = existed
-        self.value = value
-        self.lease = lease
-        self.hasLeaseEnded = hasLeaseEnded
-        self.currentRevision = currentRevision
-        self.currentLease = currentLease
-        self.hasSameValue = hasSameValue
-        self.hasChangedSince = hasChangedSince
-    }
-}
-
 public struct DatedRevision: Sendable, Equatable {
     /// The last revision that is known to precede the time; 0 if there is none.
     public var revision: Int64
@@ -186,5 +134,113 @@ public struct DatedRevision: Sendable, Equatable {
         self.revision = revision
         self.time = time
         self.undatedThrough = undatedThrough
+    }
+}
+
+/// Undoes the changes to a range between two revisions, in one new revision or not at all.
+public struct RevertRequest: Sendable, Equatable {
+    public var key: ByteSlice
+    /// As in a range.
+    public var rangeEnd: ByteSlice
+    /// The revision whose values return.
+    public var toRevision: Int64
+    /// The last revision that is undone.
+    public var fromRevision: Int64
+    public var isDryRun: Bool
+    /// Leaves out the keys that changed after `from_revision`, which otherwise refuse the revert.
+    public var skipsChanged: Bool
+    /// Leaves out the keys whose lease has ended, which otherwise refuse it.
+    public var skipsEndedLeases: Bool
+    /// Restores those keys without a lease.
+    public var dropsEndedLeases: Bool
+    /// Allows writing keys that have or get a live lease.
+    public var changesLeasedKeys: Bool
+
+    public init(
+        key: ByteSlice = .empty,
+        rangeEnd: ByteSlice = .empty,
+        toRevision: Int64 = 0,
+        fromRevision: Int64 = 0,
+        isDryRun: Bool = false,
+        skipsChanged: Bool = false,
+        skipsEndedLeases: Bool = false,
+        dropsEndedLeases: Bool = false,
+        changesLeasedKeys: Bool = false
+    ) {
+        self.key = key
+        self.rangeEnd = rangeEnd
+        self.toRevision = toRevision
+        self.fromRevision = fromRevision
+        self.isDryRun = isDryRun
+        self.skipsChanged = skipsChanged
+        self.skipsEndedLeases = skipsEndedLeases
+        self.dropsEndedLeases = dropsEndedLeases
+        self.changesLeasedKeys = changesLeasedKeys
+    }
+}
+
+/// What a revert did, or would do if it is a dry run or refused; a sample without keys is absent.
+public struct RevertResponse: Sendable, Equatable {
+    /// The revision that was written; 0 if there is none.
+    public var revision: Int64
+    public var isRefused: Bool
+    public var recreated: KeySample?
+    public var overwritten: KeySample?
+    public var deleted: KeySample?
+    public var changed: KeySample?
+    public var leaseEnded: KeySample?
+    /// The written keys that have or get a live lease.
+    public var leasedCount: Int64
+    /// The bytes that the puts count towards the quota.
+    public var cost: Int64
+    /// The part of `cost` that goes to value files.
+    public var fileBytes: Int64
+
+    public init(
+        revision: Int64 = 0,
+        isRefused: Bool = false,
+        recreated: KeySample? = nil,
+        overwritten: KeySample? = nil,
+        deleted: KeySample? = nil,
+        changed: KeySample? = nil,
+        leaseEnded: KeySample? = nil,
+        leasedCount: Int64 = 0,
+        cost: Int64 = 0,
+        fileBytes: Int64 = 0
+    ) {
+        self.revision = revision
+        self.isRefused = isRefused
+        self.recreated = recreated
+        self.overwritten = overwritten
+        self.deleted = deleted
+        self.changed = changed
+        self.leaseEnded = leaseEnded
+        self.leasedCount = leasedCount
+        self.cost = cost
+        self.fileBytes = fileBytes
+    }
+}
+
+public struct KeySample: Sendable, Equatable {
+    public var count: Int64
+    /// Up to 20 keys, in key order.
+    public var first: [ByteSlice]
+
+    public init(count: Int64 = 0, first: [ByteSlice] = []) {
+        self.count = count
+        self.first = first
+    }
+}
+
+/// A revert in a keyspace's log, with the sizes of the plan by which it was admitted.
+public struct RevertCommand: Sendable, Equatable {
+    public var request: RevertRequest?
+    public var cost: Int64
+    public var fileBytes: Int64
+
+    public init(request: RevertRequest? = nil, cost: Int64 = 0, fileBytes: Int64 = 0) {
+        self.request = request
+        self.cost = cost
+        self.fileBytes = fileBytes
     }
 }

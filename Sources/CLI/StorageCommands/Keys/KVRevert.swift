@@ -12,9 +12,9 @@ extension KV {
             commandName: "revert",
             abstract: "Return keys to the values that they had at a revision or a time.",
             discussion: """
-                Deleted keys return, and newer keys are deleted. The revert writes new revisions, so it \
-                can be undone. A key that changes meanwhile is skipped, and the exit code is then 1. \
-                The empty prefix reverts the whole keyspace.
+                Deleted keys return, and newer keys are deleted, all in one new revision, which can be \
+                undone. If a key changes meanwhile, nothing is reverted. The empty prefix reverts the \
+                whole keyspace.
                 """
         )
 
@@ -36,6 +36,9 @@ extension KV {
             )
         )
         var from: Int64?
+
+        @Flag(help: "Leave out the keys that changed after --from, and revert the others.")
+        var skipChanged = false
 
         @Flag(help: "Also restore keys whose lease has ended. They then never expire.")
         var dropEndedLeases = false
@@ -80,6 +83,7 @@ extension KV {
                     in: keyspace,
                     to: to,
                     from: from,
+                    skipsChanged: skipChanged,
                     dropsEndedLeases: dropEndedLeases,
                     reading: client.history
                 )
@@ -87,51 +91,20 @@ extension KV {
             if let time = revert.time {
                 Output.note("revision \(revert.toRevision) was current at \(UTCTime.text(time))")
             }
-            var run = RevertRun(revert)
             guard try confirmation.approve(revert.plan) else {
-                return show(revert.expected, of: run)
+                return show(revert.expected, of: revert)
             }
-            try await write(&run, client)
-            show(run.done, of: run)
-            guard run.missedCount > 0 else { return }
-            throw CommandFailure(
-                failure: "skipped \(Count.of(run.missedCount, "key"))",
-                cause: "they changed, or their lease ended, after revision \(revert.fromRevision)",
-                fix: "check their history; to overwrite them too, repeat the command with "
-                    + "--to \(revert.toRevision) and without --from"
-            )
-        }
-
-        private func write(_ run: inout RevertRun, _ client: EtcdClient) async throws {
-            let (revert, total) = (run.revert, run.revert.expected.writeCount)
-            let accepted = revert.plan.risks.map { "--accept \($0.name)" }
-            if total > 1 {
-                keys.suggestRevert(
-                    "if this is interrupted, continue with",
-                    to: revert.toRevision,
-                    from: revert.fromRevision,
-                    options: accepted + (dropEndedLeases ? ["--drop-ended-leases"] : [])
-                )
+            let done = try await Progress.during("reverting") {
+                try await revert.run(in: client.history)
             }
-            do {
-                try await Progress.during("reverting") {
-                    try await run.run(in: client.history) {
-                        Progress.update("reverted \($0) of \(total) keys")
-                    }
-                }
-            } catch {
-                Output.warn(
-                    "stopped after \(run.done.writeCount) of \(Count.of(total, "key")); a compaction "
-                        + "beyond revision \(revert.toRevision) would lose the others"
-                )
-                throw error
-            }
-            if let undo = run.undoRevisions {
+            if let undo = done.undoRevisions {
+                let accepted = revert.plan.risks.map { "--accept \($0.name)" }
                 keys.suggestRevert("to undo this", to: undo.to, from: undo.from, options: accepted)
             }
+            show(done, of: revert)
         }
 
-        private func show(_ tally: RevertTally, of run: RevertRun) {
+        private func show(_ tally: RevertTally, of revert: KeyRevert) {
             let counts = RevertAction.allCases.map {
                 OutputValue.Field(name: $0.rawValue, value: .integer(tally[$0]))
             }
@@ -140,13 +113,13 @@ extension KV {
                     RecordText.field("key", key)
                 ])
             }
-            let undo: OutputValue? = run.undoRevisions.map {
+            let undo: OutputValue? = tally.undoRevisions.map {
                 ["to_revision": .number($0.to), "from_revision": .number($0.from)]
             }
             let value: OutputValue = [
-                "to_revision": .number(run.revert.toRevision),
-                "from_revision": .number(run.revert.fromRevision),
-                "time": .integer(run.revert.time), "undo": undo ?? .null,
+                "to_revision": .number(revert.toRevision),
+                "from_revision": .number(revert.fromRevision),
+                "time": .integer(revert.time), "undo": undo ?? .null,
                 "counts": .fields(counts), "examples": .list(examples),
             ]
             value.show(as: output.format) {
@@ -159,7 +132,7 @@ extension KV {
                 }
                 Output.message(
                     "\(confirmation.dryRun ? "would revert" : "reverted") "
-                        + "\(Count.of(tally.writeCount, "key")) to revision \(run.revert.toRevision)"
+                        + "\(Count.of(tally.writeCount, "key")) to revision \(revert.toRevision)"
                 )
             }
         }

@@ -2,9 +2,10 @@ internal import MartletBytes
 internal import MartletKeyspaceModel
 
 // A committed write must have the outcome that it had, or would have had, before its operand was lost.
-// The digest in the index is enough for that, except to order two different values.
+// The digest in the index proves that two values differ, but neither their order nor that they are equal.
+// A command that needs more has no outcome.
 extension KeyHistory {
-    /// The value of a put with `ignore_value`; if it is lost, the new version has only its digest too.
+    /// The value that a put takes from another version; if it is lost, the new version has only its digest too.
     func keptValue(of version: KeyVersion) throws(KeyspaceError) -> VersionValue {
         do throws(KeyspaceError) {
             return .resident(try value(of: version).compacted)
@@ -21,10 +22,23 @@ extension KeyHistory {
             let digest = try lostDigest(after: error)
             // An evicted value is never empty.
             guard case .value(let given)? = compare.targetUnion, !given.isEmpty else { return "\0" }
-            if ValueDigest(of: given) == digest { return given }
-            guard compare.result != .greater, compare.result != .less else { throw error }
+            guard ValueDigest(of: given) != digest, compare.result != .greater,
+                compare.result != .less
+            else { throw error }
             return .empty
         }
+    }
+
+    /// Reads evicted values only if their digests are equal; nil stands for an absent key.
+    func haveSameValue(_ left: KeyVersion?, _ right: KeyVersion?) throws(KeyspaceError) -> Bool {
+        guard let left, let right, left.position != right.position else {
+            return (left == nil) == (right == nil)
+        }
+        guard left.value.byteCount == right.value.byteCount,
+            left.value.isResident && right.value.isResident
+                || left.value.digest == right.value.digest
+        else { return false }
+        return try value(of: left) == value(of: right)
     }
 
     /// Throws the error of a read again, unless its value is lost.

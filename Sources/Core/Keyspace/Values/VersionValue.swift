@@ -12,5 +12,12 @@ enum VersionValue: Sendable {
         }
     }
 
+    var digest: ValueDigest {
+        switch self {
+        case .resident(let bytes): ValueDigest(of: bytes)
+        case .evicted(let digest): digest
+        }
+    }
+
     var isResident: Bool { if case .resident = self { true } else { false } }
 }

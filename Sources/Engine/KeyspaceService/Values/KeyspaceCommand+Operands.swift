@@ -7,6 +7,7 @@ extension KeyspaceCommand {
         switch self {
         case .put(let request): request.ignoreValue
         case .txn(let request), .mirrorTxn(let request): !request.operands.isEmpty
+        case .revert: true
         default: false
         }
     }

@@ -32,6 +32,9 @@ public struct ResponseMemory {
     /// The most that the node's responses can reserve.
     public var reservedBytesMax: Int { service.settings.values.reservedBytesMax }
 
+    /// The most that a revert may write, which is also what a watch may load for one revision.
+    public var revisionBytesMax: Int { service.settings.values.responseBytesMax }
+
     /// The most that a response may load now; a command does not know which reservation is its own.
     public var loadedBytesMax: Int { service.settings.values.responseBytesMax + reserved.count }
 

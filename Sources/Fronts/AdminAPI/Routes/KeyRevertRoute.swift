@@ -12,6 +12,7 @@ enum KeyRevertRoute {
         let toTime: Int64?
         let toAgeMs: Int64?
         let fromRevision: Int64?
+        let skipChanged: Bool?
         let dropEndedLeases: Bool?
         let dryRun: Bool?
         let accept: [String]?
@@ -52,11 +53,11 @@ enum KeyRevertRoute {
         let counts: [String: Int]
         let examples: [Example]
 
-        init(_ plan: LossPlan, _ tally: RevertTally, of run: RevertRun) {
+        init(_ plan: LossPlan, _ tally: RevertTally, of revert: KeyRevert) {
             self.plan = plan
-            (toRevision, fromRevision) = (run.revert.toRevision, run.revert.fromRevision)
-            time = run.revert.time
-            undo = run.undoRevisions.map { ["to_revision": $0.to, "from_revision": $0.from] }
+            (toRevision, fromRevision) = (revert.toRevision, revert.fromRevision)
+            time = revert.time
+            undo = tally.undoRevisions.map { ["to_revision": $0.to, "from_revision": $0.from] }
             counts = Dictionary(
                 uniqueKeysWithValues: RevertAction.allCases.map { ($0.rawValue, tally[$0]) }
             )
@@ -66,62 +67,32 @@ enum KeyRevertRoute {
         }
     }
 
-    /// The skipped keys that an error names.
-    private static let namedKeysMax = 5
-
     static func respond(to request: APIRequest, _ store: some HistoryStore) async throws -> Response
     {
         let body = try await request.body(Body.self)
-        let revert: KeyRevert
         do {
-            revert = try await KeyRevert(
+            let revert = try await KeyRevert(
                 body.scope(),
                 in: request.path(),
                 to: body.target(),
                 from: body.fromRevision,
+                skipsChanged: body.skipChanged == true,
                 dropsEndedLeases: body.dropEndedLeases == true,
                 reading: store
             )
-        } catch {
-            throw failure(error)
+            var plan = revert.plan
+            let isApproved = try Consent(dryRun: body.dryRun, accept: body.accept).approve(&plan)
+            let tally = isApproved ? try await revert.run(in: store) : revert.expected
+            return try .json(Outcome(plan, tally, of: revert))
+        } catch let error as RevertError {
+            let code: APIError.Code =
+                switch error {
+                case .denied: .forbidden
+                case .compacted: .compacted
+                case .futureTime, .futureRevision, .reversed: .invalidRequest
+                case .systemKeyspace, .mirror, .undated, .changed, .outdated: .conflict
+                }
+            throw APIError(code, "\(error.cause); \(error.fix)")
         }
-        var (plan, run) = (revert.plan, RevertRun(revert))
-        guard try Consent(dryRun: body.dryRun, accept: body.accept).approve(&plan) else {
-            return try .json(Outcome(plan, revert.expected, of: run))
-        }
-        do {
-            try await run.run(in: store)
-            if run.missedCount > 0 { throw skipped(in: run) }
-        } catch {
-            var failure = failure(error)
-            failure.message +=
-                "; keys reverted from revision \(revert.fromRevision) to \(revert.toRevision): "
-                + "\(run.done.writeCount)"
-            throw failure
-        }
-        return try .json(Outcome(plan, run.done, of: run))
-    }
-
-    private static func skipped(in run: RevertRun) -> APIError {
-        let keys = run.done.examples.filter { !$0.action.isWrite }.prefix(namedKeysMax)
-        let names = keys.map { "'\(BytesField($0.key, limit: Limits.previewBytes).data)'" }
-        return APIError(
-            .conflict,
-            "keys skipped because they changed meanwhile: \(run.missedCount), such as "
-                + names.joined(separator: ", ")
-        )
-    }
-
-    private static func failure(_ error: any Error) -> APIError {
-        guard let error = error as? RevertError else { return APIError(error) }
-        let code: APIError.Code =
-            switch error {
-            case .denied: .forbidden
-            case .compacted: .compacted
-            case .tooLarge: .tooLarge
-            case .futureTime, .futureRevision, .reversed: .invalidRequest
-            case .systemKeyspace, .mirror, .undated: .conflict
-            }
-        return APIError(code, "\(error.cause); \(error.fix)")
     }
 }

@@ -52,7 +52,7 @@ extension EtcdMethod {
             .keyspace(.read)
         case .put, .deleteRange, .leaseGrant, .leaseRevoke, .leaseKeepAlive, .unlock:
             .keyspace(.write)
-        case .lock, .campaign, .proclaim, .resign: .keyspace([.read, .write])
+        case .lock, .campaign, .proclaim, .resign, .revert: .keyspace([.read, .write])
         case .snapshot: .keyspace([.read, .alter])
         case .importKeyspace: .keyspace([.write, .alter])
         case .compact, .defragment, .hash, .hashKV, .moveLeader, .authEnable, .authDisable,
@@ -96,7 +96,8 @@ extension EtcdMethod {
     /// Whether the responses can carry keys and values, and so count against the read quota.
     var returnsData: Bool {
         switch self {
-        case .range, .rangeStream, .readHistory, .put, .deleteRange, .txn, .watch, .snapshot,
+        case .range, .rangeStream, .readHistory, .revert, .put, .deleteRange, .txn, .watch,
+            .snapshot,
             .leaseLeases,
             .leaseTimeToLive, .leader, .observe:
             true
@@ -107,7 +108,7 @@ extension EtcdMethod {
     /// The byte quota that a request of this size is subject to.
     func transfer(requestBytes: Int) -> Transfer {
         switch self {
-        case .put, .deleteRange, .txn, .lock, .campaign, .proclaim, .importKeyspace:
+        case .put, .deleteRange, .txn, .revert, .lock, .campaign, .proclaim, .importKeyspace:
             .write(byteCount: requestBytes)
         case .range, .rangeStream, .readHistory, .snapshot, .leaseLeases, .leader, .observe: .read
         default: .none

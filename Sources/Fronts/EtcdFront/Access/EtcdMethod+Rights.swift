@@ -28,7 +28,7 @@ extension EtcdMethod {
         // A keyspace that has users rejects every import; the handler checks the login first.
         case .importKeyspace: .none
         case .range, .rangeStream, .readHistory, .put, .deleteRange, .txn, .leaseGrant,
-            .leaseRevoke,
+            .leaseRevoke, .revert,
             .leaseKeepAlive, .leaseTimeToLive, .leaseLeases, .alarm, .status, .userGet, .roleGet,
             .listNodes, .describeUpgrade, .lock, .unlock, .campaign, .proclaim, .leader, .observe,
             .resign:

@@ -10,6 +10,7 @@ extension EtcdMethod {
         case .put: (try? PutRequest(decoding: message))?.prevKv == true
         case .deleteRange: (try? DeleteRangeRequest(decoding: message))?.prevKv == true
         case .leaseTimeToLive: (try? LeaseTimeToLiveRequest(decoding: message))?.keys == true
+        case .revert: true
         default: false
         }
     }

@@ -70,7 +70,7 @@ struct CommandProposer {
 
     /// Whether a transaction is one admissible put, conditional only on its key's mod revision.
     ///
-    /// The condition does not count towards the limit, so that any stored value can be reverted safely.
+    /// The condition does not count towards the limit, so that any stored value can be replaced safely.
     private static func isGuardedPut(_ message: ByteSlice, within limit: Int) -> Bool {
         guard let request = try? TxnRequest(decoding: message),
             request.compare.count == 1, request.success.count == 1, request.failure.isEmpty,

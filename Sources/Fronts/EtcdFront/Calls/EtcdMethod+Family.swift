@@ -9,7 +9,7 @@ enum APIFamily {
 extension EtcdMethod {
     var family: APIFamily {
         switch self {
-        case .range, .rangeStream, .readHistory, .put, .deleteRange, .txn, .compact: .kv
+        case .range, .rangeStream, .readHistory, .put, .deleteRange, .txn, .compact, .revert: .kv
         case .watch: .watch
         case .leaseGrant, .leaseRevoke, .leaseKeepAlive, .leaseTimeToLive, .leaseLeases: .lease
         case .authEnable, .authDisable, .authStatus, .authenticate, .userAdd, .userGet, .userList,

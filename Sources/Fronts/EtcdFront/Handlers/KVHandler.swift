@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
@@ -7,13 +8,14 @@ internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletSessions
 
-/// The KV service: ranges, puts, deletions, transactions and compaction; also reads of history.
+/// The KV service: ranges, puts, deletions, transactions and compaction; also history and reverts.
 final class KVHandler: CallHandler {
     /// A request that is served once its linearizable read completes.
     private enum PendingRead {
         case range(RangeRequest)
         case txn(TxnRequest)
         case history(HistoryRequest)
+        case revert(RevertRequest)
     }
 
     private let calls: ActiveCalls
@@ -45,6 +47,7 @@ final class KVHandler: CallHandler {
         case .txn: txn(call, message)
         case .range, .rangeStream: range(call, ByteSlice(copying: message))
         case .readHistory: history(call, ByteSlice(copying: message))
+        case .revert: revert(call, ByteSlice(copying: message))
         default: preconditionFailure("\(call.method) is not a KV method")
         }
     }
@@ -63,6 +66,7 @@ final class KVHandler: CallHandler {
         case .applied(.success(.compaction(var response))):
             calls.completeHeader(&response.header, call)
             calls.reply(call, response)
+        case .applied(.success(.reverted(let response))): responses.reply(call, response)
         case .readable:
             switch pendingReads.remove(call.id) {
             case .range(let request): read(call, request)
@@ -75,6 +79,7 @@ final class KVHandler: CallHandler {
                     calls.fail(call, error)
                 }
             case .history(let request): read(call, request)
+            case .revert(let request): plan(call, request)
             case nil: return
             }
         default: calls.fail(call, ifFailed: result)
@@ -188,6 +193,9 @@ final class KVHandler: CallHandler {
 
     private func history(_ call: Call, _ message: ByteSlice) {
         guard let request: HistoryRequest = calls.decode(call, message) else { return }
+        if case .differences = request.query {
+            return calls.fail(call, ErrorMapping.revertInBatches)
+        }
         pendingReads.insert(.history(request), for: call.id)
         calls.requestRead(call, of: call.group)
     }
@@ -196,11 +204,41 @@ final class KVHandler: CallHandler {
         guard let machine = calls.requireMachine(call) else { return }
         if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
         let now = calls.context.wallClock.milliseconds
-        let isWriteDenied = (try? calls.require(.write, call)) == nil
         responses.reply(call, from: machine, isSlow: false) { (keyspace) throws(KeyspaceError) in
-            var response = try keyspace.read(request, by: call.login, now: now)
-            if isWriteDenied { response.isWriteDenied = true }
-            return response
+            try keyspace.read(request, by: call.login, now: now)
+        }
+    }
+
+    private func revert(_ call: Call, _ message: ByteSlice) {
+        guard let request: RevertRequest = calls.decode(call, message) else { return }
+        if let name = calls.context.shard.metadata?.keyspace(of: call.group)?.name,
+            KeyspaceName.isSystem(TenantName.localName(of: name))
+        {
+            return calls.fail(call, ErrorMapping.revertOfSystemKeyspace)
+        }
+        pendingReads.insert(.revert(request), for: call.id)
+        calls.requestRead(call, of: call.group)
+    }
+
+    /// Answers with the plan of a revert, or proposes it once there is room for its writes.
+    private func plan(_ call: Call, _ request: RevertRequest) {
+        guard let machine = calls.requireMachine(call) else { return }
+        if machine.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
+        let quotaBytes = calls.context.shard.quotaBytes
+        let check = RevertCheck(request, by: call.login, in: machine, quotaBytes: quotaBytes)
+        calls.offload(call, to: .readers, check.run) { [unowned self] plan in
+            guard plan.cost == 0 || calls.mayGrow(call) else {
+                return calls.fail(call, KeyspaceError.noSpace)
+            }
+            if request.isDryRun || plan.isRefused { return responses.reply(call, plan) }
+            guard reserve(Int(plan.cost), call) else { return }
+            charge(call, keptBytes: Int(plan.cost))
+            let command = RevertCommand(
+                request: request,
+                cost: plan.cost,
+                fileBytes: plan.fileBytes
+            )
+            proposer.propose(call, .revert, command)
         }
     }
 
@@ -296,7 +334,7 @@ final class KVHandler: CallHandler {
         return true
     }
 
-    /// A put with `ignore_value` adds a version of the whole value, which its request does not carry.
+    /// A revert, or a put with `ignore_value`, stores values that its request does not carry.
     private func charge(_ call: Call, keptBytes: Int) {
         guard keptBytes > 0 else { return }
         calls.context.pipeline.charge(call.request.identity, storedBytes: keptBytes)

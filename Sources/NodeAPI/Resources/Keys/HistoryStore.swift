@@ -8,7 +8,7 @@ internal import MartletResilience
 /// What a revert needs of a keyspace, with its caller's permissions.
 public protocol HistoryStore {
     func read(_ request: HistoryRequest) async throws -> HistoryResponse
-    func commit(_ request: TxnRequest) async throws -> CommitOutcome
+    func revert(_ request: RevertRequest) async throws -> RevertResponse
 }
 
 extension HistoryStore {
@@ -41,17 +41,6 @@ extension HistoryResponse {
     public var hasMore: Bool { nextRevision != 0 || !nextKey.isEmpty }
 }
 
-/// The outcomes of a transaction after which a revert can continue.
-public enum CommitOutcome: Sendable {
-    case committed(revision: Int64)
-
-    /// A comparison failed, or a lease has ended.
-    case outdated
-
-    /// The transaction has more operations or bytes than the node admits.
-    case tooLarge
-}
-
 extension KeyspaceAPI {
     public var history: KeyspaceHistory { KeyspaceHistory(keyspace: self) }
 }
@@ -72,15 +61,11 @@ public struct KeyspaceHistory: HistoryStore, Sendable {
         return try await callWithinQuota(request)
     }
 
-    public func commit(_ request: TxnRequest) async throws -> CommitOutcome {
+    public func revert(_ request: RevertRequest) async throws -> RevertResponse {
         do {
-            let response = try await callWithinQuota(request)
-            return response.succeeded
-                ? .committed(revision: response.header?.revision ?? 0) : .outdated
+            return try await callWithinQuota(request)
         } catch {
-            if error.failureReason == .leaseNotFound { return .outdated }
-            guard error.isOversizedRequest else { throw error }
-            return .tooLarge
+            throw error.failureReason == .permissionDenied ? RevertError.denied : error
         }
     }
 

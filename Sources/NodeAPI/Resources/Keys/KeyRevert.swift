@@ -3,9 +3,9 @@ internal import MartletController
 internal import MartletKeyspaceModel
 internal import MartletUserInput
 
-/// Undoes the changes to some keys between two revisions, by writing new revisions (ADR 95).
+/// Undoes the changes to some keys between two revisions, in one new revision or not at all (ADR 95).
 ///
-/// The two revisions define the work, so it needs constant memory and can be repeated after a failure.
+/// The two revisions define the work, so a repetition changes nothing.
 public struct KeyRevert: Sendable {
     public enum Target: Sendable, Equatable {
         case revision(Int64)
@@ -17,10 +17,9 @@ public struct KeyRevert: Sendable {
         case age(milliseconds: Int64)
     }
 
-    /// The keys in which mirrors and the cache keep checkpoints and fences, which must not go back.
-    private static let reservedPrefixes: [ByteSlice] = [
-        "__martlet_mirror/", "__martlet_cache_fence",
-    ]
+    /// The changed keys that an error names, and the bytes of each name.
+    private static let namedKeysMax = 5
+    private static let nameBytesMax = 100
 
     public let scope: KeyScope
     public let keyspace: String
@@ -28,19 +27,21 @@ public struct KeyRevert: Sendable {
     /// The revision whose values return.
     public let toRevision: Int64
 
-    /// The last revision that is undone; a key that has changed after it is a conflict.
+    /// The last revision that is undone; a key that has changed after it is never overwritten.
     public let fromRevision: Int64
 
     /// The time that the target was rounded down to; nil if it is a revision.
     public let time: Int64?
 
-    /// Whether a key whose lease has ended returns without one.
-    public let dropsEndedLeases: Bool
-
     /// What a run would do if nothing else were written.
     public private(set) var expected = RevertTally()
 
+    private var request: RevertRequest
+
     /// Plans a revert, and changes nothing; without `from`, it undoes every change up to now.
+    ///
+    /// With `skipsChanged`, keys that changed after `from` are left out, instead of refusing it. With
+    /// `dropsEndedLeases`, a key whose lease has ended returns without one.
     ///
     /// - Throws: `RevertError`, or the store's error.
     public init(
@@ -48,25 +49,42 @@ public struct KeyRevert: Sendable {
         in keyspace: String,
         to target: Target,
         from: Int64? = nil,
+        skipsChanged: Bool = false,
         dropsEndedLeases: Bool = false,
         reading store: some HistoryStore
     ) async throws {
         self.scope = scope
         self.keyspace = keyspace
-        self.dropsEndedLeases = dropsEndedLeases
         guard !KeyspaceName.isSystem(keyspace) else { throw RevertError.systemKeyspace }
         let state = try await store.read(scope.request(target.query))
         guard !state.isMirror else { throw RevertError.mirror }
         (toRevision, fromRevision) = (try target.revision(in: state), from ?? state.revision)
         time = state.dated?.time
+        request = RevertRequest(
+            key: scope.start,
+            rangeEnd: scope.end,
+            toRevision: toRevision,
+            fromRevision: fromRevision,
+            isDryRun: true,
+            skipsChanged: skipsChanged,
+            dropsEndedLeases: dropsEndedLeases
+        )
         try checkRevisions(against: state)
-        var request = firstPage(keysOnly: true)
-        while !request.key.isEmpty {
-            let page = try await store.read(request)
-            guard !page.isWriteDenied else { throw RevertError.denied }
-            for difference in page.differences { expected.add(difference, action(for: difference)) }
-            request.key = page.nextKey
-        }
+        expected = try await send(request, to: store)
+    }
+
+    /// Carries out the plan, whose risks the caller must have accepted.
+    ///
+    /// - Throws: `RevertError` if nothing was written, or the store's error.
+    public func run(in store: some HistoryStore) async throws -> RevertTally {
+        guard expected.writeCount > 0 else { return expected }
+        var request = request
+        request.isDryRun = false
+        request.skipsEndedLeases = expected[.leaseEnded] > 0
+        request.changesLeasedKeys = expected.response.leasedCount > 0
+        let done = try await send(request, to: store)
+        guard !done.response.isRefused else { throw RevertError.outdated }
+        return done
     }
 
     public var plan: LossPlan {
@@ -91,11 +109,11 @@ public struct KeyRevert: Sendable {
                 fix: "drop the ended leases (--drop-ended-leases), so that those keys never expire"
             )
         }
-        if expected.leasedCount > 0 {
+        if expected.response.leasedCount > 0 {
             plan.add(
                 .loss,
                 "leased-keys",
-                "this changes \(Count.of(expected.leasedCount, "key")) with a live lease, which "
+                "this changes \(Count.of(Int(expected.response.leasedCount), "key")) with a live lease, which "
                     + "can take a lock from its holder or revive a released one",
                 fix: "choose a prefix without locks, elections and registrations"
             )
@@ -103,22 +121,18 @@ public struct KeyRevert: Sendable {
         return plan
     }
 
-    func firstPage(keysOnly: Bool) -> HistoryRequest {
-        let query = DifferencesQuery(earlier: toRevision, later: fromRevision)
-        return scope.request(.differences(query), keysOnly: keysOnly)
-    }
-
-    /// Nil if the key is reserved, or is already as it should be.
-    func action(for difference: KeyDifference) -> RevertAction? {
-        let key = difference.key
-        if Self.reservedPrefixes.contains(where: { key[0..<min(key.count, $0.count)] == $0 }) {
-            return nil
+    private func send(
+        _ request: RevertRequest,
+        to store: some HistoryStore
+    ) async throws -> RevertTally {
+        let response = try await store.revert(request)
+        guard let changed = response.changed, !request.skipsChanged else {
+            return RevertTally(response: response)
         }
-        if difference.hasSameValue, difference.currentLease == difference.liveLease { return nil }
-        if difference.hasChangedSince { return .conflict }
-        if difference.hasLeaseEnded, !dropsEndedLeases { return .leaseEnded }
-        guard difference.existed else { return .delete }
-        return difference.currentRevision == 0 ? .recreate : .overwrite
+        let names = changed.first.prefix(Self.namedKeysMax).map {
+            $0[0..<min($0.count, Self.nameBytesMax)].text
+        }
+        throw RevertError.changed(count: Int(changed.count), names: names, after: fromRevision)
     }
 
     private func checkRevisions(against state: HistoryResponse) throws(RevertError) {
@@ -152,9 +166,4 @@ extension KeyRevert.Target {
         guard first <= dated.undatedThrough else { throw .compacted(oldest: state.oldestRevision) }
         throw .undated(first...dated.undatedThrough)
     }
-}
-
-extension KeyDifference {
-    /// The lease that the key returns with; 0 for none.
-    var liveLease: Int64 { hasLeaseEnded ? 0 : lease }
 }

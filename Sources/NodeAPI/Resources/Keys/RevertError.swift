@@ -1,3 +1,5 @@
+internal import MartletUserInput
+
 /// Why keys cannot be reverted.
 public enum RevertError: Error, Sendable, Equatable {
     case systemKeyspace
@@ -10,7 +12,12 @@ public enum RevertError: Error, Sendable, Equatable {
 
     /// Any of these revisions may have been current at the time.
     case undated(ClosedRange<Int64>)
-    case tooLarge(key: String)
+
+    /// These keys were written or deleted after the last revision to undo.
+    case changed(count: Int, names: [String], after: Int64)
+
+    /// The plan has a risk that it lacked when it was approved.
+    case outdated
 
     public var cause: String {
         switch self {
@@ -29,7 +36,10 @@ public enum RevertError: Error, Sendable, Equatable {
         case .undated(let revisions):
             "the keyspace has no record of when revisions \(revisions.lowerBound) to "
                 + "\(revisions.upperBound) were current"
-        case .tooLarge(let key): "key '\(key)' and its value exceed the node's request limit"
+        case .changed(let count, let names, let revision):
+            "nothing was reverted: \(Count.of(count, "key")) changed after revision \(revision), "
+                + "such as \(names.map { "'\($0)'" }.joined(separator: ", "))"
+        case .outdated: "nothing was reverted: a lease ended after the plan was made"
         }
     }
 
@@ -41,7 +51,9 @@ public enum RevertError: Error, Sendable, Equatable {
         case .futureTime: "check the time zone, or give an age such as 10m"
         case .futureRevision, .reversed, .undated: "give a revision from a key's history"
         case .compacted(let oldest): "revert to revision \(oldest) or later, or restore a backup"
-        case .tooLarge: "raise --max-request-bytes on every node"
+        case .changed:
+            "revert from the current revision to undo those changes too, or keep them (--skip-changed)"
+        case .outdated: "repeat the command to see the new plan"
         }
     }
 }

@@ -5,40 +5,42 @@ internal import MartletKeyspaceModel
 public enum RevertAction: String, Sendable, CaseIterable, Encodable {
     case recreate, overwrite, delete
 
-    /// Skipped, because it was changed after the revisions that are undone.
+    /// Not written, because it was changed after the revisions that are undone.
     case conflict
 
-    /// Skipped, because it would have expired.
+    /// Not written, because it would have expired.
     case leaseEnded = "lease_ended"
-
-    public var isWrite: Bool { self != .conflict && self != .leaseEnded }
 }
 
 /// The keys of a revert, counted by action.
 public struct RevertTally: Sendable {
-    private static let examplesPerAction = 20
+    var response = RevertResponse()
 
-    /// The first keys of each action, in key order.
-    public private(set) var examples: [(key: ByteSlice, action: RevertAction)] = []
-
-    /// The written keys that have or get a live lease.
-    private(set) var leasedCount = 0
-    private var counts: [RevertAction: Int] = [:]
-
-    public subscript(action: RevertAction) -> Int { counts[action] ?? 0 }
+    public subscript(action: RevertAction) -> Int { Int(sample(of: action)?.count ?? 0) }
 
     public var writeCount: Int { self[.recreate] + self[.overwrite] + self[.delete] }
 
-    public var count: Int { counts.values.reduce(0, +) }
+    public var count: Int { writeCount + self[.conflict] + self[.leaseEnded] }
 
-    mutating func add(_ difference: KeyDifference, _ action: RevertAction?) {
-        guard let action else { return }
-        if self[action] < Self.examplesPerAction {
-            examples.append((difference.key.compacted, action))
-        }
-        counts[action, default: 0] += 1
-        if action.isWrite, difference.liveLease != 0 || difference.currentLease != 0 {
-            leasedCount += 1
+    /// The first keys of each action, in key order.
+    public var examples: [(key: ByteSlice, action: RevertAction)] {
+        RevertAction.allCases.flatMap { action in
+            (sample(of: action)?.first ?? []).map { (key: $0, action: action) }
+        }.sorted { $0.key < $1.key }
+    }
+
+    /// The revisions of the revert that undoes this one; nil if it wrote nothing.
+    public var undoRevisions: (to: Int64, from: Int64)? {
+        response.revision > 0 ? (response.revision - 1, response.revision) : nil
+    }
+
+    private func sample(of action: RevertAction) -> KeySample? {
+        switch action {
+        case .recreate: response.recreated
+        case .overwrite: response.overwritten
+        case .delete: response.deleted
+        case .conflict: response.changed
+        case .leaseEnded: response.leaseEnded
         }
     }
 }

@@ -94,6 +94,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
     case collectReports
     case importKeyspace
     case readHistory
+    case revert
 
     /// The services whose methods these are.
     public static let services = [
@@ -214,6 +215,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         case .collectReports: "/martlet.v1.Diagnostics/CollectReports"
         case .importKeyspace: "/martlet.v1.Imports/ImportKeyspace"
         case .readHistory: "/martlet.v1.History/ReadHistory"
+        case .revert: "/martlet.v1.History/Revert"
         }
     }
 

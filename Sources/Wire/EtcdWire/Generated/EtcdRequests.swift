@@ -431,3 +431,8 @@ extension HistoryRequest: EtcdRequest {
     public typealias Response = HistoryResponse
     public static var method: EtcdMethod { .readHistory }
 }
+
+extension RevertRequest: EtcdRequest {
+    public typealias Response = RevertResponse
+    public static var method: EtcdMethod { .revert }
+}

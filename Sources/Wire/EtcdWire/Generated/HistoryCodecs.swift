@@ -143,25 +143,13 @@ extension DifferencesQuery: WireMessage, MergingMessage {
 
     mutating func merge(from reader: inout WireReader) throws(DecodeError) {
         while let tag = try reader.nextTag() {
-            switch tag {
-            case 8: try reader.read(&earlier)
-            case 16: try reader.read(&later)
-            default: try reader.skip(tag)
-            }
+            try reader.skip(tag)
         }
     }
 
-    public var encodedLength: Int {
-        var length = 0
-        length += WireLength.field(1, earlier)
-        length += WireLength.field(1, later)
-        return length
-    }
+    public var encodedLength: Int { 0 }
 
-    public func encode(into writer: inout ByteWriter) {
-        writer.field(8, earlier)
-        writer.field(16, later)
-    }
+    public func encode(into writer: inout ByteWriter) {}
 }
 
 extension TimeQuery: WireMessage, MergingMessage {
@@ -207,12 +195,10 @@ extension HistoryResponse: WireMessage, MergingMessage {
             case 8: try reader.read(&revision)
             case 16: try reader.read(&oldestRevision)
             case 26: try reader.read(&versions)
-            case 34: try reader.read(&differences)
             case 42: try reader.read(&nextKey)
             case 48: try reader.read(&nextRevision)
             case 58: try reader.read(&dated)
             case 64: try reader.read(&isMirror)
-            case 72: try reader.read(&isWriteDenied)
             default: try reader.skip(tag)
             }
         }
@@ -223,12 +209,10 @@ extension HistoryResponse: WireMessage, MergingMessage {
         length += WireLength.field(1, revision)
         length += WireLength.field(1, oldestRevision)
         length += WireLength.field(1, versions)
-        length += WireLength.field(1, differences)
         length += WireLength.field(1, nextKey)
         length += WireLength.field(1, nextRevision)
         length += WireLength.field(1, dated)
         length += WireLength.field(1, isMirror)
-        length += WireLength.field(1, isWriteDenied)
         return length
     }
 
@@ -236,12 +220,10 @@ extension HistoryResponse: WireMessage, MergingMessage {
         writer.field(8, revision)
         writer.field(16, oldestRevision)
         writer.field(26, versions)
-        writer.field(34, differences)
         writer.field(42, nextKey)
         writer.field(48, nextRevision)
         writer.field(58, dated)
         writer.field(64, isMirror)
-        writer.field(72, isWriteDenied)
     }
 }
 
@@ -281,57 +263,6 @@ extension PastVersion: WireMessage, MergingMessage {
     }
 }
 
-extension KeyDifference: WireMessage, MergingMessage {
-    static var blank: KeyDifference { KeyDifference() }
-
-    public init(decoding bytes: ByteSlice) throws(DecodeError) {
-        self = try WireReader.message(in: bytes)
-    }
-
-    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
-        while let tag = try reader.nextTag() {
-            switch tag {
-            case 10: try reader.read(&key)
-            case 16: try reader.read(&existed)
-            case 26: try reader.read(&value)
-            case 32: try reader.read(&lease)
-            case 40: try reader.read(&hasLeaseEnded)
-            case 48: try reader.read(&currentRevision)
-            case 56: try reader.read(&currentLease)
-            case 64: try reader.read(&hasSameValue)
-            case 72: try reader.read(&hasChangedSince)
-            default: try reader.skip(tag)
-            }
-        }
-    }
-
-    public var encodedLength: Int {
-        var length = 0
-        length += WireLength.field(1, key)
-        length += WireLength.field(1, existed)
-        length += WireLength.field(1, value)
-        length += WireLength.field(1, lease)
-        length += WireLength.field(1, hasLeaseEnded)
-        length += WireLength.field(1, currentRevision)
-        length += WireLength.field(1, currentLease)
-        length += WireLength.field(1, hasSameValue)
-        length += WireLength.field(1, hasChangedSince)
-        return length
-    }
-
-    public func encode(into writer: inout ByteWriter) {
-        writer.field(10, key)
-        writer.field(16, existed)
-        writer.field(26, value)
-        writer.field(32, lease)
-        writer.field(40, hasLeaseEnded)
-        writer.field(48, currentRevision)
-        writer.field(56, currentLease)
-        writer.field(64, hasSameValue)
-        writer.field(72, hasChangedSince)
-    }
-}
-
 extension DatedRevision: WireMessage, MergingMessage {
     static var blank: DatedRevision { DatedRevision() }
 
@@ -362,5 +293,173 @@ extension DatedRevision: WireMessage, MergingMessage {
         writer.field(8, revision)
         writer.field(16, time)
         writer.field(24, undatedThrough)
+    }
+}
+
+extension RevertRequest: WireMessage, MergingMessage {
+    static var blank: RevertRequest { RevertRequest() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 10: try reader.read(&key)
+            case 18: try reader.read(&rangeEnd)
+            case 24: try reader.read(&toRevision)
+            case 32: try reader.read(&fromRevision)
+            case 40: try reader.read(&isDryRun)
+            case 48: try reader.read(&skipsChanged)
+            case 56: try reader.read(&skipsEndedLeases)
+            case 64: try reader.read(&dropsEndedLeases)
+            case 72: try reader.read(&changesLeasedKeys)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, key)
+        length += WireLength.field(1, rangeEnd)
+        length += WireLength.field(1, toRevision)
+        length += WireLength.field(1, fromRevision)
+        length += WireLength.field(1, isDryRun)
+        length += WireLength.field(1, skipsChanged)
+        length += WireLength.field(1, skipsEndedLeases)
+        length += WireLength.field(1, dropsEndedLeases)
+        length += WireLength.field(1, changesLeasedKeys)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(10, key)
+        writer.field(18, rangeEnd)
+        writer.field(24, toRevision)
+        writer.field(32, fromRevision)
+        writer.field(40, isDryRun)
+        writer.field(48, skipsChanged)
+        writer.field(56, skipsEndedLeases)
+        writer.field(64, dropsEndedLeases)
+        writer.field(72, changesLeasedKeys)
+    }
+}
+
+extension RevertResponse: WireMessage, MergingMessage {
+    static var blank: RevertResponse { RevertResponse() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 8: try reader.read(&revision)
+            case 16: try reader.read(&isRefused)
+            case 26: try reader.read(&recreated)
+            case 34: try reader.read(&overwritten)
+            case 42: try reader.read(&deleted)
+            case 50: try reader.read(&changed)
+            case 58: try reader.read(&leaseEnded)
+            case 64: try reader.read(&leasedCount)
+            case 72: try reader.read(&cost)
+            case 80: try reader.read(&fileBytes)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, revision)
+        length += WireLength.field(1, isRefused)
+        length += WireLength.field(1, recreated)
+        length += WireLength.field(1, overwritten)
+        length += WireLength.field(1, deleted)
+        length += WireLength.field(1, changed)
+        length += WireLength.field(1, leaseEnded)
+        length += WireLength.field(1, leasedCount)
+        length += WireLength.field(1, cost)
+        length += WireLength.field(1, fileBytes)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(8, revision)
+        writer.field(16, isRefused)
+        writer.field(26, recreated)
+        writer.field(34, overwritten)
+        writer.field(42, deleted)
+        writer.field(50, changed)
+        writer.field(58, leaseEnded)
+        writer.field(64, leasedCount)
+        writer.field(72, cost)
+        writer.field(80, fileBytes)
+    }
+}
+
+extension KeySample: WireMessage, MergingMessage {
+    static var blank: KeySample { KeySample() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 8: try reader.read(&count)
+            case 18: try reader.read(&first)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, count)
+        length += WireLength.field(1, first)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(8, count)
+        writer.field(18, first)
+    }
+}
+
+extension RevertCommand: WireMessage, MergingMessage {
+    static var blank: RevertCommand { RevertCommand() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 10: try reader.read(&request)
+            case 16: try reader.read(&cost)
+            case 24: try reader.read(&fileBytes)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, request)
+        length += WireLength.field(1, cost)
+        length += WireLength.field(1, fileBytes)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(10, request)
+        writer.field(16, cost)
+        writer.field(24, fileBytes)
     }
 }

@@ -82,6 +82,7 @@ export function revertDialog({ keyspace, key, prefix, revision, onReverted }) {
   const { data, encoding } = key ?? prefix;
   const target = targetInput(revision);
   const dropsLeases = h("input", { type: "checkbox" });
+  const skipsChanged = h("input", { type: "checkbox" });
   const content = h("div.stack", { "aria-live": "polite" });
   const action = submitButton("Preview");
   let preview;
@@ -89,6 +90,7 @@ export function revertDialog({ keyspace, key, prefix, revision, onReverted }) {
 
   const send = (fields) => api.post(path`/keyspaces/${keyspace}/revert`, {
     [key ? "key" : "prefix"]: { data, encoding },
+    skip_changed: skipsChanged.checked,
     drop_ended_leases: dropsLeases.checked,
     ...fields,
   });
@@ -118,7 +120,7 @@ export function revertDialog({ keyspace, key, prefix, revision, onReverted }) {
       const undo = result.undo ? `. To undo this, revert to revision ${result.undo.to_revision}` : "";
       return `Reverted ${plural(writeCount(result), "key")}${undo}`;
     } catch (error) {
-      // After any other failure, the same request continues the revert.
+      // After any other failure, repeating the same request is safe.
       if (error.status === 409) show();
       throw error;
     } finally {
@@ -134,6 +136,7 @@ export function revertDialog({ keyspace, key, prefix, revision, onReverted }) {
     isWide: true,
     fields: [
       h("div.stack", { oninput }, target.element,
+        checkboxField("Skip keys that change after the preview, and revert the others", skipsChanged),
         checkboxField("Drop ended leases, so that their keys return and never expire", dropsLeases)),
       content,
     ],
