@@ -36,9 +36,11 @@ struct VersionsHandler: RequestHandler {
     ///
     /// With `transaction.version` 2 a producer's epoch rises with each transaction, and partitions join
     /// one by being written to (KIP-890). `group.version` 1 is the consumer protocol (KIP-848), and
-    /// `share.version` 1 is share groups (KIP-932).
+    /// `share.version` 1 is share groups (KIP-932). `metadata.version` 25 is Kafka 4.0; tools such as
+    /// Kafbat UI read it to decide whether there are ACLs and quotas.
     private static let features: [(name: String, level: Int16)] = [
         ("transaction.version", 2), ("group.version", 1), ("share.version", 1),
+        ("metadata.version", 25),
     ]
 
     /// The advertised APIs, each of which ``RequestDispatcher`` must route.

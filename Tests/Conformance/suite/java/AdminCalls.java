@@ -61,6 +61,7 @@ public class AdminCalls extends ClientTest {
         var features = admin.describeFeatures().featureMetadata().get().finalizedFeatures();
         equal((short) 2, features.get("transaction.version").maxVersionLevel());
         equal((short) 1, features.get("group.version").maxVersionLevel());
+        equal((short) 25, features.get("metadata.version").maxVersionLevel());
 
         eventually(() -> {
             var quorum = admin.describeMetadataQuorum().quorumInfo().get();
