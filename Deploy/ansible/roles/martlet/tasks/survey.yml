@@ -1,3 +1,9 @@
+# Older versions turn the types of templated values into text.
+- name: Refuse an Ansible that is too old
+  ansible.builtin.fail:
+    msg: This role needs ansible-core 2.19 or later, and this is {{ ansible_version.full }}.
+  when: ansible_version.full is version('2.19', '<')
+
 # hostvars lacks the variables of a play or a role.
 - name: Record the variables as the play sees them
   ansible.builtin.set_fact:
