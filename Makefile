@@ -19,7 +19,7 @@ export RELEASED_COMMIT ?= 8a5c8530
 RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
 VERSION = $(shell sed -n 's/^version: //p' Deploy/helm/martlet/Chart.yaml)
-REGISTRY ?= ghcr.io/martlet
+REGISTRY ?= $(error set REGISTRY to your registry, as in REGISTRY=registry.example.org)
 IMAGE_TAG ?= $(VERSION)
 HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 
@@ -121,7 +121,7 @@ endif
 
 simulate: ## whole clusters under faults: MODE=streams or all, SEEDS=3000 FROM=1, or SEED=42
 	Tools/build $(BUILD) --product Simulator
-	Tools/simulate $(PROGRAMS)/Simulator $(or $(MODE),$(MODE_BY_VARIABLE),keys) $(if $(SEED),--seed $(SEED) --verbose, \
+	Tools/simulate $(PROGRAMS)/Simulator $(or $(MODE),keys) $(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(or $(FROM),1) --seeds $(or $(SEEDS),3000) --twice $(or $(TWICE),10))
 
 coverage: ## the share of the node's lines that the simulator executes: SEEDS=5 of each mode
@@ -187,15 +187,3 @@ server-under-test:
 	mkdir -p .build-released/$*
 	set -o pipefail; git archive $* | tar -x -C .build-released/$*
 	$(MAKE) -C .build-released/$* build
-
-# Names that the manuals of earlier releases use.
-MODE_BY_VARIABLE = $(shell echo $(foreach name,CORE MEMBERSHIP ACCESS STREAMS TIERING QUEUES LEASES \
-	REPLACEMENTS COMBINED PLACEMENT,$(if $(filter 1,$($(name))),$(name))) | tr 'A-Z ' 'a-z,')
-bench-%:
-	$(MAKE) bench WHAT=$*
-failover slowness:
-	$(MAKE) bench WHAT=$@
-api-docs demo-load demo-streams kubernetes model-mutants operator-lifecycle:
-	$(MAKE) verify STEPS=$@
-flags-long:
-	$(MAKE) conformance MARK=faults FILTER=flags

@@ -22,7 +22,7 @@ spec:
       containers:
         # Replace this with your application.
         - name: consumer
-          image: ghcr.io/martlet/martlet:0.2.0
+          image: registry.example.org/martlet:0.3.0
           command: [martlet, consume, orders, --group=billing, --follow, --from=start]
           args:
             - --endpoints=martlet:9092

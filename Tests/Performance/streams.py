@@ -1,4 +1,4 @@
-"""Topics under load, beside NATS JetStream and RabbitMQ's streams: `make bench-streams`, see
+"""Topics under load, beside NATS JetStream and RabbitMQ's streams: `make bench WHAT=streams`, see
 docs/performance.md.
 
 One system runs at a time, and rounds take turns. Martlet is loaded by rdkafka_performance, which is

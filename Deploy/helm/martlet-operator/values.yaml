@@ -19,7 +19,8 @@ logLevel: info
 aggregateRoles: true
 
 image:
-  repository: ghcr.io/martlet/martlet-operator
+  # Where `make operator-image PUSH=1` put the image. Only the charts of a release have a default.
+  repository: ""
   # By default the chart's appVersion.
   tag: ""
   digest: ""

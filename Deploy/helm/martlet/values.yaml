@@ -8,7 +8,8 @@ replicas: 3
 bootstrap: true
 
 image:
-  repository: ghcr.io/martlet/martlet
+  # Where `make image PUSH=1` put the image. Only the charts of a release have a default.
+  repository: ""
   # By default the chart's appVersion.
   tag: ""
   # Pins the image, as in sha256:0123...

@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: "martlet"
     app.kubernetes.io/instance: "martlet"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -23,7 +23,7 @@ metadata:
   labels:
     app.kubernetes.io/name: "martlet"
     app.kubernetes.io/instance: "martlet"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 automountServiceAccountToken: false
 ---
 apiVersion: v1
@@ -33,7 +33,7 @@ metadata:
   labels:
     app.kubernetes.io/name: "martlet"
     app.kubernetes.io/instance: "martlet"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   selector:
     app.kubernetes.io/name: "martlet"
@@ -51,7 +51,7 @@ metadata:
   labels:
     app.kubernetes.io/name: "martlet"
     app.kubernetes.io/instance: "martlet"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: headless
 spec:
   clusterIP: None
@@ -74,7 +74,7 @@ metadata:
   labels:
     app.kubernetes.io/name: "martlet"
     app.kubernetes.io/instance: "martlet"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   replicas: 3
   serviceName: martlet-headless
@@ -129,7 +129,7 @@ spec:
               app.kubernetes.io/name: martlet
       containers:
         - name: martlet
-          image: "ghcr.io/martlet/martlet:0.2.0"
+          image: "registry.example.org/martlet:0.3.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

@@ -1,7 +1,7 @@
 /// The version of this build.
 public enum Version {
     /// The source of all other copies of the version, which `Tools/set-version` writes.
-    public static let number = "0.2.0"
+    public static let number = "0.3.0"
 
     /// Twelve hexadecimal digits, with `-dirty` if files had been changed.
     ///

@@ -9,11 +9,11 @@ import pytest
 import yaml
 
 from harness import ROOT, run, wait_until
-from harness.kube import CHART, MARTLET_IMAGE, NEXT_IMAGE, KubeCluster, Release, program
+from harness.kube import CHART, MARTLET_IMAGE, NEXT_IMAGE, SET_IMAGE, KubeCluster, Release, program
 
 
 def template(*settings, **options):
-    flags = (f"--set={setting}" for setting in settings)
+    flags = SET_IMAGE, *(f"--set={setting}" for setting in settings)
     return run(program("helm"), "template", "martlet", CHART, f"--kubeconfig={os.devnull}", *flags, **options)
 
 
@@ -31,6 +31,7 @@ def pod_template(objects):
     [
         ("replica=3", "additional properties 'replica' not allowed"),
         ("config.log-levl=debug", "additional properties 'log-levl' not allowed"),
+        ("image.repository=", "set image.repository"),
         ("replicas=0", "/replicas"),
         ("replicas=2", "two nodes stop when either one fails"),
         ("auth.enabled=false", "set allowInsecure=true"),
@@ -71,6 +72,7 @@ def test_settings_become_variables(tmp_path):
         "template",
         "martlet",
         CHART,
+        SET_IMAGE,
         f"--kubeconfig={os.devnull}",
         f"--values={values}",
     )
@@ -121,7 +123,8 @@ def test_both_charts_work_as_subcharts_on_openshift(tmp_path):
     aliases = {"martlet": "eventBus", "martlet-operator": "bus_operator"}
     needs = [{"name": n, "version": "*", "alias": a, "condition": f"{a}.enabled"} for n, a in aliases.items()]
     pod = {"env": [{"name": "MARTLET_USE_PROXY", "value": "true"}]}
-    values = {alias: {"enabled": True, "openshift": True, "podTemplate": pod} for alias in aliases.values()}
+    common = {"enabled": True, "openshift": True, "podTemplate": pod, "image": {"repository": "r.test/i"}}
+    values = {alias: dict(common) for alias in aliases.values()}
     values["eventBus"]["service"] = {"ipFamilyPolicy": "PreferDualStack"}
     shutil.copytree(CHART.parent, tmp_path / "charts")
     (tmp_path / "templates").mkdir()

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from harness import ROOT, Process, free_port, run, wait_until
-from harness.kube import BROKEN_IMAGE, CHART, MARTLET_IMAGE, NEXT_IMAGE, KubeCluster
+from harness.kube import BROKEN_IMAGE, CHART, MARTLET_IMAGE, NEXT_IMAGE, SET_IMAGE, KubeCluster
 from harness.kube.api import APIError
 from harness.kube.martlet_operator import (
     DENIED,
@@ -426,9 +426,8 @@ def test_a_backup_completes_and_is_deleted_by_its_policy(kube, cluster):
 
 def test_the_pod_is_the_charts_and_its_certificates_are_renewed(kube, cluster):
     cluster.create().resource.wait()
-    rendered = kube.helm(
-        "template", "demo", CHART, "--set=fullnameOverride=demo", "-s", "templates/statefulset.yaml"
-    )
+    flags = SET_IMAGE, "--set=fullnameOverride=demo", "--show-only=templates/statefulset.yaml"
+    rendered = kube.helm("template", "demo", CHART, *flags)
     charts = yaml.safe_load(
         kube.kubectl("create", "--dry-run=server", "-f-", "-oyaml", input=rendered.stdout).stdout
     )

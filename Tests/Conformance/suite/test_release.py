@@ -74,6 +74,8 @@ def test_a_release_needs_matching_versions_and_notes(checkout, version):
 
 
 def test_an_image_is_pushed_only_on_request(checkout, version):
+    refused = run(*MAKE, "image", cwd=checkout, check=False)
+    assert refused.returncode and "set REGISTRY" in refused.stderr
     make(checkout, "image")
     built = f"docker build --build-arg COMMIT=unknown --tag {REGISTRY}/martlet:{version} .\n"
     assert (checkout / "calls").read_text() == built

@@ -44,7 +44,8 @@ spec:
       containers:
         - name: operator
           {{- with .Values.image }}
-          image: "{{ .repository }}:{{ .tag | default $.Chart.AppVersion }}{{ with .digest }}@{{ . }}{{ end }}"
+          {{- $repository := required "set image.repository to an image that you built with `make operator-image`" .repository }}
+          image: "{{ $repository }}:{{ .tag | default $.Chart.AppVersion }}{{ with .digest }}@{{ . }}{{ end }}"
           imagePullPolicy: {{ .pullPolicy }}
           {{- end }}
           args:

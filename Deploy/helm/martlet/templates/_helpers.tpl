@@ -41,7 +41,7 @@ labels:
 
 {{- define "martlet.image" -}}
 {{- with .Values.image }}
-{{- .repository }}:{{ .tag | default $.Chart.AppVersion }}{{ with .digest }}@{{ . }}{{ end }}
+{{- required "set image.repository to an image that you built with `make image`" .repository }}:{{ .tag | default $.Chart.AppVersion }}{{ with .digest }}@{{ . }}{{ end }}
 {{- end }}
 {{- end }}
 

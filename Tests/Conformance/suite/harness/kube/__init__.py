@@ -1,7 +1,7 @@
 """Kubernetes without a container engine: a real control plane, and Pods that are local processes."""
 
 from .cluster import KubeCluster, program
-from .images import BROKEN_IMAGE, CHART, MARTLET_IMAGE, NEXT_IMAGE, Image
+from .images import BROKEN_IMAGE, CHART, MARTLET_IMAGE, NEXT_IMAGE, SET_IMAGE, Image
 from .release import Release
 
 __all__ = [
@@ -9,6 +9,7 @@ __all__ = [
     "CHART",
     "MARTLET_IMAGE",
     "NEXT_IMAGE",
+    "SET_IMAGE",
     "Image",
     "KubeCluster",
     "Release",

@@ -10,11 +10,12 @@ from ..cluster import MARTLET
 from ..system import ROOT, run
 
 CHART = ROOT / "Deploy/helm/martlet"
-_REPOSITORY = "ghcr.io/martlet/martlet"
+REPOSITORY = "registry.example.org/martlet"
 _VERSION = re.search(r'^appVersion: "(.*)"', (CHART / "Chart.yaml").read_text(), re.M)[1]
-MARTLET_IMAGE = f"{_REPOSITORY}:{_VERSION}"
-NEXT_IMAGE = f"{_REPOSITORY}:next"
-BROKEN_IMAGE = f"{_REPOSITORY}:broken"
+MARTLET_IMAGE = f"{REPOSITORY}:{_VERSION}"
+NEXT_IMAGE = f"{REPOSITORY}:next"
+BROKEN_IMAGE = f"{REPOSITORY}:broken"
+SET_IMAGE = f"--set=image.repository={REPOSITORY}"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # debian:bookworm-slim consists of the packages with the priority "required". These have programs of interest.
 SLIM_PACKAGES = "bash coreutils dash diffutils findutils grep gzip hostname libc-bin mawk sed tar util-linux"

@@ -5,7 +5,7 @@ import os
 from pathlib import Path
 
 from ..system import PROGRAMS, ROOT, wait_until
-from .images import MARTLET_IMAGE, Image
+from .images import MARTLET_IMAGE, SET_IMAGE, Image
 from .release import TOPIC, Release
 
 # `make test` builds it.
@@ -24,7 +24,7 @@ class Operator:
         self.kube = kube
         image = Image({f"/usr/local/bin/{NAME}": OPERATOR})
         kube.images[MARTLET_IMAGE.replace("martlet:", f"{NAME}:")] = image
-        flags = (f"--set={setting}" for setting in settings)
+        flags = f"{SET_IMAGE}-operator", *(f"--set={setting}" for setting in settings)
         kube.helm("install", NAME, OPERATOR_CHART, f"--namespace={kube.create_namespace(NAME)}", *flags)
 
     def leader(self):

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 from ..etcd import etcd_program
 from ..system import SUITE, wait_until
-from .images import CHART
+from .images import CHART, SET_IMAGE
 
 TOPIC = "traffic"
 
@@ -21,7 +21,7 @@ class Release:
     def helm(self, verb, *settings, flags=(), wait=True, **options):
         """`helm install` or `helm upgrade`, with a `--set` for each setting."""
         words = [verb, self.name, CHART, f"--namespace={self.namespace}", *flags, *["--wait"] * wait]
-        words += ["--reuse-values"] if verb == "upgrade" else []
+        words += ["--reuse-values"] if verb == "upgrade" else [SET_IMAGE]
         return self.kube.helm(*words, *(f"--set={setting}" for setting in settings), **options)
 
     def kubectl(self, *words, **options):
