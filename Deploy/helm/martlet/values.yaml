@@ -3,8 +3,7 @@
 # The number of nodes: 1, or 3 and more. Lowering it first moves the data off the last Pods.
 replicas: 3
 
-# Whether Pods with empty volumes found a new cluster if no node answers. Set it to false after the
-# installation, so that losing all volumes stops the cluster instead of opening an empty one.
+# Whether the installation founds a cluster if the volumes are empty. Upgrades and restarts never do.
 bootstrap: true
 
 image:

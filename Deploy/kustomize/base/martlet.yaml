@@ -154,7 +154,11 @@ spec:
             - name: POD_AUTH
               value: "true"
             - name: POD_FOUNDERS
-              value: "3"
+              valueFrom:
+                configMapKeyRef:
+                  name: martlet-founders
+                  key: POD_FOUNDERS
+                  optional: true
             - name: POD_DRAIN_SECONDS
               value: "45"
             - name: MARTLET_RACK

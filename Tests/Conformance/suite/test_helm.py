@@ -149,9 +149,8 @@ def test_scaling_restarts_no_pod():
 
 
 def test_only_a_bootstrapping_release_has_founders():
-    for settings, founders in (("replicas=5", "3"), ("replicas=1", "1"), ("bootstrap=false", "0")):
-        (container,) = pod_template(render(settings))["spec"]["containers"]
-        assert {"name": "POD_FOUNDERS", "value": founders} in container["env"]
+    for settings, founders in (("replicas=5", ["3"]), ("replicas=1", ["1"]), ("bootstrap=false", [])):
+        assert re.findall(r'POD_FOUNDERS: "(.*)"', template(settings).stdout) == founders
 
 
 def test_with_cert_manager_the_output_is_reproducible_and_peers_have_their_own_ca():
@@ -209,6 +208,7 @@ def test_install_delete_a_pod_and_upgrade_without_losing_a_write(tmp_path):
         members = release.wait_healthy(3)
         secrets = [kube.secret(f"martlet-{name}", "data") for name in ("admin", "tls", "peer-tls")]
         kube.helm("test", "martlet", "--namespace=data")
+        assert "founders" not in release.kubectl("get", "configmaps").stdout
         status = wait_until(lambda: release.cli("cluster", "status", "-o", "json"), ignore=AssertionError)
         nodes = json.loads(status.stdout)
         assert sorted(node["rack"] for node in nodes) == ["a", "b", "c"]

@@ -136,7 +136,7 @@ def test_the_manual(kube):
     assert kube.kubectl("get", "pvc,secret,pod", "--selector=app.kubernetes.io/name=martlet").stdout == ""
 
     manual.run("Create your own Secrets")
-    manual.run("Kustomize", slice(4))
+    manual.run("Kustomize", slice(6))
     development = "martlet.martlet-dev"
     assert (
         kube.run(etcd_program("etcdctl"), f"--endpoints={development}:2379", "put", "a", "b").stdout == "OK\n"
@@ -145,7 +145,7 @@ def test_the_manual(kube):
     available = Release(kube, "martlet")
     available.wait_healthy(5)
     with available.traffic():
-        manual.run("Kustomize", slice(4, None))
+        manual.run("Kustomize", slice(6, None))
         available.wait_healthy(3)
     assert set(manual.done) == {step.command for step in steps(PAGE)}
 
@@ -184,6 +184,11 @@ def lose_volumes(release, *ordinals):
     release.kubectl("delete", "pod", *(f"martlet-{ordinal}" for ordinal in ordinals))
 
 
+def allow_founding(release):
+    """As during an installation over the volumes of an earlier release."""
+    release.kubectl("create", "configmap", "martlet-founders", "--from-literal=POD_FOUNDERS=3")
+
+
 def test_a_volume_lost_while_the_cluster_is_down_founds_no_second_cluster(kube, release):
     release.helm("install", "minReadySeconds=0", "terminationGracePeriodSeconds=20")
     members = release.wait_healthy(3)
@@ -191,6 +196,7 @@ def test_a_volume_lost_while_the_cluster_is_down_founds_no_second_cluster(kube, 
     release.kubectl("scale", "statefulset/martlet", "--replicas=0")
     release.kubectl("delete", "pvc", "data-martlet-0")
     wait_until(lambda: not any(map(release.pod, range(3))), "the Pods to stop")
+    allow_founding(release)
     release.kubectl("scale", "statefulset/martlet", "--replicas=1")
     wait_until(lambda: release.logs(0).count("founds one") == 2, "the empty Pod to start")
     release.kubectl("scale", "statefulset/martlet", "--replicas=3")
@@ -201,6 +207,7 @@ def test_a_volume_lost_while_the_cluster_is_down_founds_no_second_cluster(kube, 
 def test_a_majority_of_empty_volumes_does_not_open(kube, release):
     release.helm("install", "minReadySeconds=0", "terminationGracePeriodSeconds=20")
     release.wait_healthy(3)
+    allow_founding(release)
     lose_volumes(release, 0, 1)
     for ordinal in (0, 1):
         wait_until(lambda: "waiting to join" in release.logs(ordinal), "the Pod to wait")  # noqa: B023
@@ -209,7 +216,6 @@ def test_a_majority_of_empty_volumes_does_not_open(kube, release):
 
 def test_after_the_bootstrap_empty_volumes_join_a_cluster_but_found_none(kube, release):
     release.helm("install", "minReadySeconds=0", "terminationGracePeriodSeconds=20")
-    release.helm("upgrade", "bootstrap=false")
     members = release.wait_healthy(3)
     lose_volumes(release, 0)
     wait_until(lambda: release.wait_healthy(3)["martlet-0"] != members["martlet-0"], "a new member", 240)
@@ -322,12 +328,15 @@ def test_a_certificate_is_renewed_without_a_restart(kube, release):
 
 
 def test_an_installation_with_an_invalid_setting_can_be_corrected(kube, release):
-    release.helm("install", "minReadySeconds=0", "config.log-level=loud", wait=False)
+    impatient = {"flags": ["--timeout=10s"], "wait": False, "check": False}
+    assert release.helm("install", "minReadySeconds=0", "config.log-level=loud", **impatient).returncode
     for ordinal in range(3):
         wait_until(lambda: "loud" in release.logs(ordinal))  # noqa: B023
-    release.helm("upgrade", "config.log-level=info", wait=False)
+    release.helm("upgrade", "config.log-level=info", **impatient)
     release.kubectl("delete", "pods", "--all")
     release.wait_healthy(3)
+    release.helm("upgrade")
+    assert "founders" not in release.kubectl("get", "configmaps").stdout
 
 
 def test_the_admins_password_can_be_changed(kube, release):

@@ -62,7 +62,11 @@ spec:
                   fieldPath: metadata.name
             {{- include "martlet.env" . | nindent 12 }}
             - name: POD_FOUNDERS
-              value: {{ .Values.bootstrap | ternary (min .Values.replicas 3) 0 | quote }}
+              valueFrom:
+                configMapKeyRef:
+                  name: {{ include "martlet.fullname" . }}-founders
+                  key: POD_FOUNDERS
+                  optional: true
             - name: POD_DRAIN_SECONDS
               value: {{ div .Values.terminationGracePeriodSeconds 2 | quote }}
             {{- if and .Values.external.enabled (eq .Values.external.type "NodePort") }}

@@ -12,7 +12,7 @@ spec:
       containers:
         - name: martlet
           env:
-            - {name: POD_FOUNDERS, value: "1"}
+            - {name: POD_FOUNDERS, value: "1", valueFrom: null}
             - {name: POD_TLS, value: "false"}
             - {name: POD_AUTH, value: "false"}
             - {name: MARTLET_ADMIN_API, value: anonymous}
