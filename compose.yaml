@@ -9,6 +9,7 @@ name: martlet
 x-node: &node
   build: .
   environment:
+    MARTLET_ALLOW_ANONYMOUS: all
     MARTLET_CLUSTER: n1=n1:2380,n2=n2:2380,n3=n3:2380
     MARTLET_DATA_DIR: /var/lib/martlet
     MARTLET_ETCD: 0.0.0.0:2379

@@ -1,5 +1,5 @@
 # Default settings of the container image: one node, without TLS or authentication. Flags and MARTLET_*
-# variables override them.
+# variables override them. Published ports need MARTLET_ALLOW_ANONYMOUS or a login.
 name: n1
 data-dir: /var/lib/martlet
 etcd: 0.0.0.0:2379

@@ -16,3 +16,7 @@ cluster: n1=127.0.0.1:2380
 # records the node's name and its cluster. Each node has its own name and addresses, and the same list:
 #
 #   cluster: n1=10.0.0.1:2380,n2=10.0.0.2:2380,n3=10.0.0.3:2380
+#
+# Other hosts are served only with peer TLS and logins, or on a trusted network with:
+#
+#   allow-anonymous: all

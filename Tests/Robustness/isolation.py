@@ -35,7 +35,7 @@ def enter():
     _check(unshare)
     folder = tempfile.mkdtemp(prefix="robustness-")
     child = subprocess.Popen(
-        [*unshare, sys.executable, *sys.argv], env={**os.environ, FOLDER: folder},
+        [*unshare, sys.executable, *sys.argv], env={**os.environ, FOLDER: folder, "MARTLET_ALLOW_ANONYMOUS": "all"},
         preexec_fn=_die_with_parent,
     )
 

@@ -74,7 +74,8 @@ public struct Scrape: Sendable {
         let isSecured = sample.cluster.isSecured || settings.hasSecuredListener
         var pages: [Bool: String] = [:]
         return audiences.map { audience in
-            let isHidden = audience == .anonymous && isSecured && !settings.hasPublicNames
+            let isRestricted = audience == .protected || audience == .anonymous && isSecured
+            let isHidden = isRestricted && !settings.hasPublicNames
             let text =
                 pages[isHidden] ?? page(history, hidesNames: isHidden, staleCount: staleCount)
             pages[isHidden] = text

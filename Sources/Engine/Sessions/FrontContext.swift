@@ -137,6 +137,9 @@ public enum MetricsAudience: Sendable {
     /// Sees names unless the cluster is secured.
     case anonymous
 
+    /// Sees what an anonymous reader sees of a secured cluster; see ``ConnectionPolicy/isProtected``.
+    case protected
+
     /// A caller that may describe the cluster.
     case authorized
 }

@@ -21,10 +21,16 @@ public final class ConnectionTracker: ChannelInboundHandler {
         private let directory: ConnectionDirectory
         private let target = Target()
 
-        fileprivate init(service: String, host: String, in directory: ConnectionDirectory) {
+        fileprivate init(
+            service: String,
+            host: String,
+            policy: ConnectionPolicy,
+            in directory: ConnectionDirectory
+        ) {
             self.directory = directory
             let now = Int64(Date().timeIntervalSince1970 * 1_000)
-            connection = directory.add(service: service, host: host, at: now) { [target] in
+            connection = directory.add(service: service, host: host, policy: policy, at: now) {
+                [target] in
                 let channel = target.state.withLock { state in
                     state.isAborted = true
                     return state.channel
@@ -62,6 +68,7 @@ public final class ConnectionTracker: ChannelInboundHandler {
     public init(
         _ channel: any Channel,
         service: String,
+        policy: ConnectionPolicy = ConnectionPolicy(),
         tls: NIOSSLServerHandler?,
         in directory: ConnectionDirectory,
         metadata: @escaping () -> MetadataImage?
@@ -71,6 +78,7 @@ public final class ConnectionTracker: ChannelInboundHandler {
         let listing = Listing(
             service: service,
             host: channel.remoteAddress?.ipAddress ?? "",
+            policy: policy,
             in: directory
         )
         (self.listing, connection) = (listing, listing.connection)

@@ -12,18 +12,15 @@ public struct AdminService: HTTPService {
     public struct Options: Sendable {
         let nodeName: String
         let version: String
-        let hosts: [String]
 
         /// Creates the options of one node.
         ///
         /// - Parameters:
         ///   - nodeName: The node's name.
         ///   - version: The program's version.
-        ///   - hosts: The names, in lower case, by which the node may be reached without TLS.
-        public init(nodeName: String, version: String, hosts: [String]) {
+        public init(nodeName: String, version: String) {
             self.nodeName = nodeName
             self.version = version
-            self.hosts = hosts
         }
     }
 
@@ -52,7 +49,7 @@ public struct AdminService: HTTPService {
     }
 
     public var routes: RouteTable {
-        var table = RouteTable(authenticator, CrossSiteGuard(hosts: options.hosts))
+        var table = RouteTable(authenticator)
         table.addOpen(.get, "openapi.json") { _ in try OpenAPIDocument.response() }
         SessionRoutes(authenticator: authenticator, options: options).add(to: &table)
         ClusterRoutes.add(to: &table)

@@ -33,6 +33,9 @@ public struct EtcdFrontSettings: Sendable {
     /// What each gRPC connection allows its client.
     public var http2 = HTTP2Settings()
 
+    /// Whether the JSON gateway is on.
+    public var servesGateway = true
+
     /// Whether other nodes can connect to this one; if not, members cannot be added.
     public var hasPeerListener = true
 

@@ -1,3 +1,4 @@
+public import HTTPTypes
 public import Hummingbird
 public import Logging
 public import MartletSessions
@@ -25,6 +26,21 @@ public struct HTTPConnection: Sendable {
         self.isLoopback = isLoopback
         self.isEncrypted = isEncrypted
         self.certificateName = certificateName
+    }
+
+    /// See ``ConnectionPolicy/isProtected``.
+    public var isProtected: Bool { tracked?.policy.isProtected == true }
+
+    /// Applies the listener's ``CrossSiteGuard``.
+    public func checkSite(
+        of request: HTTPRequest,
+        requiresKnownHost: Bool
+    ) throws(CrossSiteGuard.Rejection) {
+        try (tracked?.policy.crossSite ?? CrossSiteGuard(isEncrypted: isEncrypted)).check(
+            method: request.method.rawValue,
+            authority: request.authority,
+            requiresKnownHost: requiresKnownHost
+        ) { HTTPField.Name($0).flatMap { request.headerFields[$0] } }
     }
 }
 

@@ -7,5 +7,5 @@ public protocol NodeProbes: Sendable {
     /// Returns the response to a request for `/health`, `/livez`, `/readyz`, `/version` or `/metrics`.
     ///
     /// This method can be called from any task, and must return promptly if that task is cancelled.
-    func respond(to request: HTTPRequest) async -> Response
+    func respond(to request: HTTPRequest, on connection: HTTPConnection) async -> Response
 }

@@ -1,6 +1,7 @@
 internal import HTTPTypes
 internal import Hummingbird
 internal import Logging
+internal import MartletSessions
 internal import NIOCore
 
 /// The routes of the HTTP port.
@@ -14,14 +15,21 @@ enum Routes {
         .get, .head, .post, .put, .patch, .delete, .options, .trace,
     ]
 
-    static func router(probes: some NodeProbes, services: [any HTTPService]) -> Router<HTTPContext>
-    {
-        let router = Router(context: HTTPContext.self)
+    static func router(
+        probes: some NodeProbes,
+        services: [any HTTPService]
+    ) -> Hummingbird.Router<HTTPContext> {
+        let router = Hummingbird.Router(context: HTTPContext.self)
         router.add(middleware: PlainTextErrorMiddleware())
         for path in probePaths {
             for method in probeMethods {
-                router.on(path, method: method) { request, _ in
-                    await probes.respond(to: request.head)
+                router.on(path, method: method) { request, context -> Response in
+                    do throws(CrossSiteGuard.Rejection) {
+                        try context.connection.checkSite(of: request.head, requiresKnownHost: false)
+                    } catch {
+                        return Response(.init(code: error.status), text: error.message)
+                    }
+                    return await probes.respond(to: request.head, on: context.connection)
                 }
             }
         }
@@ -48,11 +56,16 @@ private struct PlainTextErrorMiddleware: RouterMiddleware {
     }
 
     private func response(_ status: HTTPResponse.Status) -> Response {
-        let text = status == .notFound ? "404 page not found\n" : "\(status)\n"
-        return Response(
+        Response(status, text: status == .notFound ? "404 page not found" : "\(status)")
+    }
+}
+
+extension Response {
+    fileprivate init(_ status: HTTPResponse.Status, text: String) {
+        self.init(
             status: status,
             headers: [.contentType: "text/plain; charset=utf-8", .xContentTypeOptions: "nosniff"],
-            body: ResponseBody(byteBuffer: ByteBuffer(string: text))
+            body: ResponseBody(byteBuffer: ByteBuffer(string: text + "\n"))
         )
     }
 }

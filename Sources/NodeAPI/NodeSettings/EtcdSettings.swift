@@ -28,6 +28,10 @@ enum EtcdSettings {
     static let discoveryDomain = Setting("discovery-srv")
     static let discoverySuffix = Setting("discovery-srv-name")
     static let concurrentStreams = Setting("max-concurrent-streams")
+    static let gateway = Setting("enable-grpc-gateway", arity: .boolean)
+
+    /// The settings that give peer addresses as URLs.
+    static let peerURLs = [listenPeers, advertisePeers, initialCluster]
 
     /// Settings that are honoured with etcd's meaning.
     static let translated = [
@@ -36,7 +40,7 @@ enum EtcdSettings {
         peerCertificateAuth, clientCRL, clientCommonNames, clientHostnames, peerCRL,
         peerCommonNames, peerHostnames, peerDiallingCertificate, peerDiallingKey, peerSkipHostCheck,
         autoTLS, peerAutoTLS, selfSignedYears, token, tokenSeconds, discoveryDomain,
-        discoverySuffix, concurrentStreams,
+        discoverySuffix, concurrentStreams, gateway,
     ]
 
     /// Other names for Martlet's own settings.
@@ -77,7 +81,7 @@ enum EtcdSettings {
     ]
 
     static let ignoredBooleans: Set<String> = [
-        "initial-election-tick-advance", "enable-grpc-gateway", "socket-reuse-port",
+        "initial-election-tick-advance", "socket-reuse-port",
         "socket-reuse-address", "strict-reconfig-check", "pre-vote", "enable-v2", "enable-pprof",
         "enable-log-rotation", "debug", "unsafe-no-fsync", "initial-corrupt-check",
         "compact-hash-check-enabled", "enable-lease-checkpoint", "enable-lease-checkpoint-persist",
@@ -103,7 +107,7 @@ enum EtcdSettings {
         )
         let hosts = Unsupported(
             harmless: "*",
-            cause: "the etcd port does not filter by origin or host, and sends no CORS headers",
+            cause: "the etcd port serves programs under any name, and no other site's pages",
             fix: "require client certificates with --client-cert-auth, or use a reverse proxy"
         )
         return [

@@ -41,6 +41,7 @@ public struct Setting: Sendable, Hashable {
         peerAdvertised, peerAddresses, rack, region,
         holdFeatureLevel, forceNewCluster, recreateLostPartitions,
         etcd, etcdAdvertised, kafka, kafkaAdvertised, http, resp, dns, xds, listener,
+        allowAnonymous,
         adminAPI, adminHosts, adminQueries, xdsCertificateLifetime,
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, peerVerifyMemberID, kafkaAuth, kafkaSessionLifetime,
@@ -221,7 +222,7 @@ public struct Setting: Sendable, Hashable {
         "admin-api-hosts",
         "name,...",
         arity: .list,
-        "Further host names by which the admin API is reached without TLS, such as through a proxy."
+        "Further host names by which browsers and the admin API's clients reach the node without TLS, such as through a proxy."
     )
     static let adminQueries = Setting(
         "admin-api-queries",

@@ -26,6 +26,7 @@ public struct Settings {
         let home = environment["HOME"]
         func file(namedBy layer: SettingsLayer) throws(CLIError) -> SettingsLayer {
             guard let name = layer.values[.config]?.first else { return SettingsLayer() }
+            try name.checkIsNotEmpty()
             let path = try Self.expand(name.text, home: home)
             return try FileSource.read(try readFile(path), path: path)
         }
@@ -33,11 +34,7 @@ public struct Settings {
         let explicitFile = try file(namedBy: explicit)
         var layer = explicit.over(explicitFile)
         if layer.definesMembership {
-            // Shells often export ETCD_* for clients, and the last release never read them.
-            layer.warnings += EnvironmentSource.etcd.variables(in: environment).map {
-                let message = "ETCD_* variables are ignored with --dev, --cluster or --join"
-                return SettingWarning(setting: $0, message: message + "; use MARTLET_*")
-            }
+            layer.warnings += try EnvironmentSource.etcd.ignore(environment)
         } else {
             let upper = explicit.over(try EnvironmentSource.etcd.read(environment))
             layer = upper.over(
@@ -49,8 +46,9 @@ public struct Settings {
         } else {
             style = layer.usesEtcdNames && !layer.definesMembership ? .etcd : .cluster
         }
+        try SecuritySettings.checkNoneIsEmpty(in: layer, isEtcd: style == .etcd)
         if style == .etcd {
-            // To etcd an empty value is an unset one.
+            // To etcd any other empty value is an unset one.
             layer.values = layer.values.mapValues { $0.filter { !$0.text.isEmpty } }
                 .filter { !$0.value.isEmpty }
         }

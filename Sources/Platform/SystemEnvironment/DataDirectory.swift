@@ -55,6 +55,7 @@ public final class DataDirectory: Sendable {
         peers: String? = nil,
         members: String? = nil,
         kafkaAuth: String? = nil,
+        anonymous: String = "",
         shards request: ShardRequest = .automatic(1),
         forcesNewCluster: Bool = false,
         keys: DirectoryKeys? = nil
@@ -78,6 +79,7 @@ public final class DataDirectory: Sendable {
                 peers: peers,
                 members: members,
                 kafkaAuth: kafkaAuth,
+                anonymous: anonymous,
                 request: request,
                 forcesNewCluster: forcesNewCluster,
                 keys: keys
@@ -218,7 +220,8 @@ public final class DataDirectory: Sendable {
             others: identity.others,
             origin: identity.origin,
             formerClusters: identity.formerClusters,
-            kafkaAuth: identity.kafkaAuth
+            kafkaAuth: identity.kafkaAuth,
+            anonymous: identity.anonymous
         )
     }
 
@@ -324,6 +327,7 @@ public final class DataDirectory: Sendable {
         peers: String?,
         members: String?,
         kafkaAuth: String?,
+        anonymous: String,
         request: ShardRequest,
         forcesNewCluster: Bool,
         keys: DirectoryKeys?
@@ -351,6 +355,7 @@ public final class DataDirectory: Sendable {
         } else {
             try keys?.writeKeyring(in: path)
         }
+        identity.anonymous = anonymous
         identity.dataKey = keys?.active
         // A restored directory has only groups of the home shard before its first start.
         if identity.boots == 1 { identity.shards = ShardLayout(shardCount: request.shardCount) }

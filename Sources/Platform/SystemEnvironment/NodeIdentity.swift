@@ -28,6 +28,11 @@ struct NodeIdentity: Equatable {
     /// The cluster's Kafka authentication modes when the node joined; nil if it inherited none.
     var kafkaAuth: String?
 
+    /// The ports that stay open to other hosts because an earlier release served them so, separated by commas.
+    ///
+    /// Nil if such a release was the last to use the directory, because it drops the field.
+    var anonymous: String? = ""
+
     /// The initial members, for starts whose settings no longer name them.
     private(set) var members: String?
 
@@ -92,6 +97,7 @@ struct NodeIdentity: Equatable {
             peers: peers,
             others: others,
             kafkaAuth: kafkaAuth,
+            anonymous: anonymous,
             refused: refusal,
             fenced: formerClusters.isEmpty ? nil : formerClusters.map(\.hex).joined(separator: ","),
             forced: forcedStage,
@@ -129,6 +135,7 @@ struct NodeIdentity: Equatable {
         peers = file.peers
         others = file.others
         kafkaAuth = file.kafkaAuth
+        anonymous = file.anonymous
         refusal = file.refused
         forcedStage = file.forced
         for text in file.merged?.split(separator: ",") ?? [] {
@@ -170,6 +177,7 @@ private struct IdentityFile: Codable {
     var peers: String?
     var others: String?
     var kafkaAuth: String?
+    var anonymous: String?
     var refused: String?
     var fenced: String?
     var forced: ForcedStage?

@@ -25,6 +25,9 @@ public struct RecordedMembership: Sendable, Equatable {
     /// The cluster's Kafka authentication modes when this node joined; nil if it inherited none.
     public var kafkaAuth: String?
 
+    /// The ports that an earlier release left open to other hosts; nil if one was the last to start here.
+    public var anonymous: String?
+
     public init(
         cluster: ClusterID,
         node: NodeID,
@@ -33,7 +36,8 @@ public struct RecordedMembership: Sendable, Equatable {
         others: String? = nil,
         origin: String? = nil,
         formerClusters: [ClusterID] = [],
-        kafkaAuth: String? = nil
+        kafkaAuth: String? = nil,
+        anonymous: String? = ""
     ) {
         self.cluster = cluster
         self.node = node
@@ -43,5 +47,6 @@ public struct RecordedMembership: Sendable, Equatable {
         self.origin = origin
         self.formerClusters = formerClusters
         self.kafkaAuth = kafkaAuth
+        self.anonymous = anonymous
     }
 }

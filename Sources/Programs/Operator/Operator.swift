@@ -77,8 +77,9 @@ struct Operator: AsyncParsableCommand {
         guard Logger.Level(rawValue: logLevel) != nil else {
             throw ValidationError("--log-level must be debug, info, warning or error.")
         }
-        guard !namespace.contains("") else {
-            throw ValidationError("--namespace must not be empty.")
+        let options = [("kubeconfig", kubeconfig), ("context", context), ("http-host", httpHost)]
+        for (name, value) in options + namespace.map({ ("namespace", $0) }) where value == "" {
+            throw ValidationError("--\(name) must not be empty.")
         }
     }
 

@@ -2,6 +2,7 @@ internal import FoundationEssentials
 internal import MartletClientCore
 internal import MartletModel
 public import MartletNodeSettings
+internal import MartletSessions
 internal import NIOCore
 
 /// Answers a connection that starts by asking for the ``NodeDirectory``, whatever the port's protocol.
@@ -16,10 +17,17 @@ final class DirectoryHandler: ChannelInboundHandler, RemovableChannelHandler {
 
     private static let requestLine = Array("GET \(NodeDirectory.path) HTTP/1.".utf8)
 
+    /// Enough for a header with any host name.
+    private static let lineBytesMax = 300
+
+    private let crossSite: CrossSiteGuard
     private let directory: () -> NodeDirectory
     private var state = State.waiting
 
-    init(_ directory: @escaping () -> NodeDirectory) { self.directory = directory }
+    init(_ crossSite: CrossSiteGuard, _ directory: @escaping () -> NodeDirectory) {
+        self.crossSite = crossSite
+        self.directory = directory
+    }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         switch state {
@@ -27,7 +35,7 @@ final class DirectoryHandler: ChannelInboundHandler, RemovableChannelHandler {
         case .leaving: context.fireChannelRead(data)
         case .waiting where unwrapInboundIn(data).readableBytesView.starts(with: Self.requestLine):
             state = .answered
-            answer(context)
+            answer(unwrapInboundIn(data).readableBytesView, context)
         case .waiting:
             state = .leaving
             context.fireChannelRead(data)
@@ -36,13 +44,35 @@ final class DirectoryHandler: ChannelInboundHandler, RemovableChannelHandler {
         }
     }
 
-    private func answer(_ context: ChannelHandlerContext) {
+    private func response(to head: ByteBufferView) -> (status: String, type: String, body: Data) {
+        let lines = head.split(separator: UInt8(ascii: "\n")).map {
+            String(decoding: $0.prefix(Self.lineBytesMax), as: UTF8.self)
+        }
+        func header(_ name: String) -> String? {
+            lines.first { $0.lowercased().hasPrefix(name + ":") }?.dropFirst(name.count + 1).trimmed
+        }
+        do {
+            try crossSite.check(
+                method: "GET",
+                authority: header("host"),
+                // The headers that mark a browser may be in the rest.
+                requiresKnownHost: lines.last != "\r",
+                header: header
+            )
+        } catch {
+            return ("\(error.status) Rejected", "text/plain", Data((error.message + "\n").utf8))
+        }
         guard let body = try? JSONEncoder().encode(directory()) else {
             preconditionFailure("a directory has only texts, integers and flags")
         }
+        return ("200 OK", "application/json", body)
+    }
+
+    private func answer(_ head: ByteBufferView, _ context: ChannelHandlerContext) {
+        let (status, type, body) = response(to: head)
         var response = ByteBuffer(
             string:
-                "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nCache-Control: no-store\r\n"
+                "HTTP/1.1 \(status)\r\nContent-Type: \(type)\r\nCache-Control: no-store\r\n"
                 + "Content-Length: \(body.count)\r\nConnection: close\r\n\r\n"
         )
         response.writeBytes(body)

@@ -30,6 +30,7 @@ struct Listeners: Sendable {
     private let services: NodeServices
     private let xds: XDSServer?
     private let directory: NodeDirectory
+    private let policies: ListenerPolicy
     private let receiveBuffer: ReceiveBuffer
 
     init(
@@ -39,10 +40,12 @@ struct Listeners: Sendable {
         services: NodeServices,
         xds: XDSServer?,
         directory: NodeDirectory,
+        policies: ListenerPolicy,
         receiveBufferBytes: Int
     ) {
         receiveBuffer = ReceiveBuffer(chargedTo: SharedBudget(limit: receiveBufferBytes))
         self.directory = directory
+        self.policies = policies
         self.services = services
         self.xds = xds
         self.gates = gates
@@ -155,6 +158,7 @@ struct Listeners: Sendable {
         _ channel: any Channel,
         on listener: ListenerConfiguration,
         tls session: NIOSSLServerHandler?,
+        policy: ConnectionPolicy,
         shard: ShardRuntime
     ) throws -> NIOSSLServerHandler? {
         let pipeline = channel.pipeline.syncOperations
@@ -162,13 +166,14 @@ struct Listeners: Sendable {
         let tracker = ConnectionTracker(
             channel,
             service: listener.service.rawValue,
+            policy: policy,
             tls: session,
             in: directory
         ) {
             shard.shard.metadata
         }
         try pipeline.addHandler(tracker)
-        try serveDirectory(to: channel, on: listener, shard: shard)
+        try serveDirectory(to: channel, on: listener, policy.crossSite, shard: shard)
         let identifying = listener.identifiesUserByCertificate ? session : nil
         if identifying != nil {
             let front = shard.front(ConnectionFront.self)
@@ -180,13 +185,14 @@ struct Listeners: Sendable {
     private func serveDirectory(
         to channel: any Channel,
         on listener: ListenerConfiguration,
+        _ crossSite: CrossSiteGuard,
         shard: ShardRuntime
     ) throws {
         let current = directory.listeners.first {
             $0.service == listener.service.rawValue && $0.name == listener.name
         }
         guard let current else { return }
-        let handler = DirectoryHandler { [directory] in
+        let handler = DirectoryHandler(crossSite) { [directory] in
             var answer = directory
             answer.current = current
             answer.hasQuorum = shard.shard.readiness == .current
@@ -233,7 +239,15 @@ struct Listeners: Sendable {
         let session = try tls.map {
             try gate.secure(channel, on: service.rawValue, with: $0.context, filter: $0.filter)
         }
-        let identifying = try track(channel, on: listener, tls: session, shard: shard)
+        let policy = policies.policy(of: channel, on: listener)
+        let requiresPassword = listener.requiresPassword || policy.isProtected
+        let identifying = try track(
+            channel,
+            on: listener,
+            tls: session,
+            policy: policy,
+            shard: shard
+        )
         input.tenant = { [tracked = ConnectionTracker.connection(of: channel)] in tracked?.tenant }
         switch service {
         case .etcd:
@@ -246,11 +260,10 @@ struct Listeners: Sendable {
             let kafka = KafkaListener(
                 name: listener.name,
                 isEncrypted: tls != nil,
-                requiresPassword: listener.requiresPassword
+                requiresPassword: requiresPassword
             )
             let session = KafkaSession(shard.front(KafkaFront.self), listener: kafka)
-            session.isFromOwnAddress =
-                channel.remoteAddress?.ipAddress == channel.localAddress?.ipAddress
+            session.isFromOwnAddress = channel.isFromOwnAddress
             if let identifying, listener.tls?.clientAuthority != nil {
                 session.identifyByCertificate { [weak identifying] in
                     identifying?.peerCommonName
@@ -266,10 +279,7 @@ struct Listeners: Sendable {
                 usesReserve: gate !== gates.clients
             )
         case .resp:
-            let cache = CacheListener(
-                isEncrypted: tls != nil,
-                requiresPassword: listener.requiresPassword
-            )
+            let cache = CacheListener(isEncrypted: tls != nil, requiresPassword: requiresPassword)
             let session = CacheSession(shard.front(CacheFront.self), listener: cache)
             try pipeline.addHandler(
                 SessionHandler(

@@ -130,6 +130,7 @@ public final class Node: Sendable {
                 services: host.services,
                 xds: host.xds,
                 directory: configuration.makeDirectory(),
+                policies: ListenerPolicy(configuration),
                 receiveBufferBytes: configuration.memory.receiveBufferBytes
             )
             .open(certificates.listeners)

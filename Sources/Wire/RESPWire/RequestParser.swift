@@ -153,9 +153,17 @@ public struct RequestParser: Sendable {
             throw ProtocolError("too big inline request")
         }
         guard let lineFeed else { return false }
+        let words = try InlineCommand.words(in: Array(request.bytes[start..<lineFeed]))
+        // A web page chooses the method and path of a browser's request, such as `DEL /key HTTP/1.1`.
+        guard
+            words.count != 3 || !words[1].starts(with: "/".utf8)
+                || !words[2].starts(with: "HTTP/1.".utf8)
+        else {
+            throw ProtocolError("this port does not serve HTTP")
+        }
         // Without its quotes and escapes, each word fits where the line was.
         var position = 0
-        for word in try InlineCommand.words(in: Array(request.bytes[start..<lineFeed])) {
+        for word in words {
             request.bytes.replaceSubrange(
                 start + position..<start + position + word.count,
                 with: word

@@ -343,7 +343,7 @@ def test_large_and_malformed_input(tenants):
     assert pipeline.execute() == [value[:60_000]] * 400
     for sent, reply in (
         (b"PING\r\n*1\r\n:1\r\n", b"+PONG\r\n-ERR Protocol error"),
-        (b"POST / HTTP/1.1\r\nPING\r\n", b""),
+        (b"POST / HTTP/1.1\r\nPING\r\n", b"-ERR Protocol error"),
     ):
         with RawConnection.of(tenants.root) as connection:
             connection.socket.sendall(sent)

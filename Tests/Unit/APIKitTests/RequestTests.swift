@@ -41,20 +41,6 @@ import Testing
         }
     }
 
-    @Test func onlyNamesThatCannotBeReboundAreAcceptedWithoutTLS() {
-        func accepts(_ host: String, isEncrypted: Bool = false) -> Bool {
-            let request = HTTPRequest(method: .get, scheme: nil, authority: host, path: "/")
-            let connection = HTTPConnection(host: "", isLoopback: true, isEncrypted: isEncrypted)
-            return (try? CrossSiteGuard(hosts: ["n1.test"]).check(request, on: connection)) != nil
-        }
-        for host in ["10.0.0.1:80", "[::1]:80", "LOCALHOST", "a.localhost:1", "n1.test:8080"] {
-            #expect(accepts(host))
-        }
-        for host in ["localhost.evil.test", "10.0.0.1.evil.test", "evil.test:80", "xn1.test"] {
-            #expect(!accepts(host) && accepts(host, isEncrypted: true))
-        }
-    }
-
     @Test func aPreviewIsCutBetweenCharacters() {
         #expect(BytesField(ByteSlice("a€b"), limit: 3).data == "a")
         #expect(BytesField(ByteSlice("a€b"), limit: 4).data == "a€")

@@ -11,7 +11,7 @@ import NIOPosix
 struct EchoProbes: NodeProbes {
     let stalls = AsyncStream.makeStream(of: Void.self)
 
-    func respond(to request: HTTPRequest) async -> Response {
+    func respond(to request: HTTPRequest, on connection: HTTPConnection) async -> Response {
         if request.path == "/readyz/stalled" {
             stalls.continuation.yield()
             let never = AsyncStream.makeStream(of: Void.self)

@@ -50,7 +50,7 @@ import Testing
             listen-client-urls: https://localhost:1
             listen-peer-urls: https://localhost:2,https://10.0.0.1:2
             watch-progress-notify-interval: 5000000000
-            client-transport-security: {cert-file: c, key-file: k, trusted-ca-file: '', auto-tls: false}
+            client-transport-security: {cert-file: c, key-file: k, auto-tls: false}
             peer-transport-security: {cert-file: pc, key-file: pk, trusted-ca-file: pa}
             """
         let node = try node("", environment: ["ETCD_CONFIG_FILE": "f"], file: file)

@@ -31,10 +31,10 @@ import Testing
     }
 
     @Test(arguments: ["--dev", "--name n1 --data-dir d --cluster n1=a:1"])
-    func releasedCommandLinesIgnoreEtcdVariablesWithAWarning(flags: String) throws {
-        let node = try node(flags, environment: ["ETCD_CERT_FILE": "c", "ETCD_AUTO_TLS": "true"])
-        #expect(node.listeners.allSatisfy { $0.tls == nil })
-        #expect(node.warnings.map(\.setting) == ["ETCD_AUTO_TLS", "ETCD_CERT_FILE"])
+    func martletsMembershipIgnoresEtcdVariablesButNoSecuritySetting(flags: String) throws {
+        let node = try node(flags, environment: ["ETCD_NAME": "other"])
+        #expect(node.name == "n1" && node.warnings.map(\.setting) == ["ETCD_NAME"])
+        expectError("ETCD_CERT_FILE would not apply", flags, environment: ["ETCD_CERT_FILE": "c"])
     }
 
     @Test func onlyUnknownNodeVariablesCauseAWarning() throws {

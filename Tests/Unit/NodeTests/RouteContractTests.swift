@@ -35,7 +35,7 @@ import Testing
             cache: configuration.cacheNode(shardCount: 1),
             log: log
         )
-        let options = AdminService.Options(nodeName: "", version: "", hosts: [])
+        let options = AdminService.Options(nodeName: "", version: "")
         let table = AdminService(services.authenticator, options, services: services.routes).routes
         let served = table.routes.flatMap { path, routes in
             routes.map {

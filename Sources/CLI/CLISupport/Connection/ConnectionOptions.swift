@@ -45,6 +45,13 @@ package struct ConnectionOptions: ParsableArguments {
         }
         var settings = ConnectionSettings(service: service, timeoutSeconds: timeout)
         var saved = try store.select(context)
+        try Context.checkNoneIsEmpty(
+            [
+                .cacert: tls.cacert, .cert: tls.cert, .key: tls.key, .user: login.name,
+                .passwordFile: login.passwordFile, .tokenFile: login.tokenFile,
+            ],
+            replacing: saved
+        )
         let variable = context?.isEmpty == false ? "" : store.environment["MARTLET_ENDPOINTS"] ?? ""
         if !flags.isEmpty || !variable.isEmpty {
             settings.endpoints = flags.isEmpty ? variable : flags.joined(separator: ",")
@@ -137,6 +144,25 @@ package struct ConnectionOptions: ParsableArguments {
 }
 
 extension Context {
+    /// Fails for an empty TLS or login option, whose name starts with `prefix`.
+    ///
+    /// Only a context's login can be removed that way, which never gains access.
+    package static func checkNoneIsEmpty(
+        _ options: [Field: String?],
+        prefix: String = "",
+        replacing saved: Context?
+    ) throws(CLIError) {
+        let hasLogin = saved?[.user] != nil || saved?[.tokenFile] != nil
+        let fields: [Field] =
+            [.cacert, .cert, .key, .passwordFile] + (hasLogin ? [] : [.user, .tokenFile])
+        guard let empty = fields.first(where: { options[$0] == "" }) else { return }
+        throw CLIError(
+            failure: "--\(prefix)\(empty.rawValue) is empty",
+            cause: "it is a security setting; perhaps a shell variable was not set",
+            fix: "give a value, or remove the option"
+        )
+    }
+
     /// The fields with addresses that are set, starting with the one for all protocols.
     package var endpointLists: [String] {
         ([.endpoints] + Service.allCases.map(\.contextField)).compactMap { self[$0] }

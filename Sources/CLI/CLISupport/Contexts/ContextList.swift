@@ -72,6 +72,9 @@ extension ContextList {
                 } else {
                     context[field] = try text(entry.value)
                 }
+                if context[field] == nil, field.isPath || field == .user {
+                    throw invalid(entry.line, "'\(entry.key)' is empty; give a value, or remove it")
+                }
             }
             return context
         }

@@ -16,6 +16,7 @@ struct Start: AsyncParsableCommand {
                 --cluster n1=HOST:PORT,n2=HOST:PORT,n3=HOST:PORT
             A node that joins, after 'martlet cluster add HOST:PORT':
               martlet start --name n4 --data-dir DIR --peer HOST:PORT --join HOST:PORT
+            Other hosts need peer TLS and a login, or on a trusted network --allow-anonymous all.
 
             Each flag is also a variable (--data-dir is MARTLET_DATA_DIR) and a key in the \
             --config file. Flags override variables, which override the file. etcd's flags, ETCD_* \

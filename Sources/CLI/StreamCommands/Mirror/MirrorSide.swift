@@ -32,6 +32,7 @@ struct MirrorSide {
         self.timeoutSeconds = timeoutSeconds
         password = store.environment["MARTLET_\(role.uppercased())_PASSWORD"]
         let saved = name == nil ? nil : try store.select(name)
+        try Context.checkNoneIsEmpty(flags, prefix: role + "-", replacing: saved)
         let savedMechanism = try saved?.mechanism()
         self.mechanism = (mechanism ?? savedMechanism)?.value ?? .scramSHA256
         context = saved ?? Context(name: role)

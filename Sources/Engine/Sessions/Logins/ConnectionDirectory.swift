@@ -33,6 +33,7 @@ public final class TrackedConnection: Sendable, Equatable {
     public let number: UInt64
     public let service: String
     public let host: String
+    public let policy: ConnectionPolicy
 
     /// In milliseconds since the Unix epoch.
     public let openedAt: Int64
@@ -47,12 +48,14 @@ public final class TrackedConnection: Sendable, Equatable {
         _ number: UInt64,
         _ service: String,
         _ host: String,
+        _ policy: ConnectionPolicy,
         _ openedAt: Int64,
         _ close: @escaping @Sendable () -> Void
     ) {
         self.number = number
         self.service = service
         self.host = host
+        self.policy = policy
         self.openedAt = openedAt
         self.close = close
     }
@@ -125,6 +128,7 @@ public final class ConnectionDirectory: Sendable {
     public func add(
         service: String,
         host: String,
+        policy: ConnectionPolicy = ConnectionPolicy(),
         at time: Int64,
         close: @escaping @Sendable () -> Void
     ) -> TrackedConnection {
@@ -132,6 +136,7 @@ public final class ConnectionDirectory: Sendable {
             lastNumber.add(1, ordering: .relaxed).newValue,
             service,
             host,
+            policy,
             time,
             close
         )

@@ -72,9 +72,10 @@ struct SessionRoutes: Sendable {
         let connection = request.connection
         let anonymous = try await authenticator.anonymousCaller(on: connection)
         guard anonymous.metadata.tenancy.requiresAuthentication else {
-            return authenticator.allowsAnonymous
-                ? session(of: anonymous, on: connection)
-                : Session(state: "disabled", message: Authenticator.disabledMessage)
+            return authenticator.refusal(on: connection).map {
+                Session(state: "disabled", message: $0)
+            }
+                ?? session(of: anonymous, on: connection)
         }
         var required = Session(state: "login_required", loginMethods: loginMethods(on: connection))
         do throws(APIError) {

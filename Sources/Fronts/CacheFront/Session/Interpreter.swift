@@ -256,7 +256,7 @@ final class Interpreter {
         case .notReady: return awaitCatchUp()
         case .loginRequired, .loginEnded, .denied:
             access.audit(command.name.uppercased(), "cache")
-            return reject(SessionAccess.loginRequired)
+            return reject(access.protection ?? SessionAccess.loginRequired)
         case .tooManyConnections:
             if sealRound() { return (.proceeded, false) }
             output.error("ERR max number of clients reached: the connection quota is used up")
@@ -501,7 +501,10 @@ final class Interpreter {
             return progress
         }
         guard isAdmitted else {
-            throw CommandError("NOAUTH HELLO needs a login: use AUTH first, or HELLO's option AUTH")
+            throw access.protection
+                ?? CommandError(
+                    "NOAUTH HELLO needs a login: use AUTH first, or HELLO's option AUTH"
+                )
         }
         client.greet(hello, &output)
         return .proceeded

@@ -67,8 +67,17 @@ final class SessionAccess {
             )
             holder = image.tenancy.holder(for: identity)
         }
-        rejection = login.rejection(at: now.milliseconds) == nil ? nil : Self.loginRequired
+        rejection =
+            login.rejection(at: now.milliseconds) == nil ? nil : protection ?? Self.loginRequired
         return login.error == nil
+    }
+
+    /// Redis's error of protected mode, if only the client's host is why it needs a login.
+    var protection: CommandError? {
+        guard tracked?.policy.isProtected == true,
+            front.context.shard.metadata?.tenancy.requiresAuthentication == false
+        else { return nil }
+        return CommandError("DENIED " + ConnectionPolicy.refusal(on: "resp"))
     }
 
     /// Admits and charges a command, whose keys are authorized when it executes; `settle` must end the burst.

@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletHTTP2Wire
+internal import MartletSessions
 
 /// The streams of an HTTP/2 connection that are not gRPC: the JSON gateway and the monitoring endpoints.
 ///
@@ -63,8 +64,9 @@ final class HTTP2Gateway {
     func begin(_ stream: StreamID, hasBody: Bool) {
         let head = currentHead
         do throws(HTTP1RequestError) {
-            let request = try HTTP1Request(head, isHTTP10: false)
-            let method = GatewayRoutes.method(of: RequestTarget(head.target).path)
+            let policy = connection.recorder.tracked?.policy
+            let request = try HTTP1Request(head, isHTTP10: false, policy: policy)
+            let method = request.gatewayMethod(front.context.settings)
             let headBytes = HTTP1Event.head(head, isHTTP10: false).byteCount
             uploads[stream] = Upload(request: request, method: method, headBytes: headBytes)
             uploadBytes += headBytes

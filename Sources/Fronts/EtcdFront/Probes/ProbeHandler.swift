@@ -59,12 +59,13 @@ final class ProbeHandler {
             let body = #"{"code":5,"message":"Not Found","details":[]}"#
             return reply(ProbeResponse(status: 404, contentType: .json, body: body))
         }
+        let anonymous: MetricsAudience = request.isProtected ? .protected : .anonymous
         guard let client, route.policy == .monitoring else {
-            return serve(route, metadata, for: .anonymous, reply: reply)
+            return serve(route, metadata, for: anonymous, reply: reply)
         }
         authorize(client, metadata) { [unowned self] failure, audience in
             if let failure { return reply(failure) }
-            serve(route, metadata, for: audience, reply: reply)
+            serve(route, metadata, for: audience == .anonymous ? anonymous : audience, reply: reply)
         }
     }
 

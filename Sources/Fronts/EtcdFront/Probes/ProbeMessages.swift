@@ -9,7 +9,16 @@ public struct ProbeRequest: Sendable {
     public var target: String
     public var headers: [(name: String, value: String)]
 
-    public init(method: String, target: String, headers: [(name: String, value: String)] = []) {
+    /// Whether the request's connection is protected (`ConnectionPolicy`).
+    var isProtected: Bool
+
+    public init(
+        method: String,
+        target: String,
+        headers: [(name: String, value: String)] = [],
+        isProtected: Bool = false
+    ) {
+        self.isProtected = isProtected
         self.method = method
         self.target = target
         self.headers = headers

@@ -16,6 +16,9 @@ struct CallQuery {
 
     /// The client's IP address.
     let host: String
+
+    /// See `ConnectionPolicy.isProtected`.
+    let isProtected: Bool
     let timeoutNanoseconds: UInt64?
 
     /// Whether the metadata is brought up to date before the call is denied by it.
@@ -82,6 +85,12 @@ final class CallResolver {
             if policy != .open, isOfNamedTenant(metadata.token) || isOIDC(metadata.token) {
                 return nil
             }
+            if query.isProtected, policy != .open {
+                guard policy.selectsKeyspace, let group = try? keyspaces.lookUp(query.keyspace),
+                    context.owner(of: group) == context.shard.id, context.requiresLogin(in: group)
+                else { return nil }
+                return CallTarget(group: group, caller: unchecked)
+            }
             let group = try keyspaces.lookUp(query.keyspace)
             return group.map { CallTarget(group: $0, caller: unchecked) }
         }
@@ -117,7 +126,9 @@ final class CallResolver {
                     identify(query, metadata, completion)
                 }
             }
-            guard context.access.isRequired, query.refreshesMetadata, metadata.hasCredentials else {
+            // The cluster may have just been secured through another node.
+            let mayBeSecured = context.access.isRequired || query.isProtected
+            guard mayBeSecured, query.refreshesMetadata, metadata.hasCredentials else {
                 return identify(query, metadata, completion)
             }
             context.sync.refresh { [unowned self] in identify(query, metadata, completion) }
@@ -189,6 +200,29 @@ final class CallResolver {
         }
     }
 
+    /// In a cluster that requires no login, another host reaches only keyspaces that require their own.
+    ///
+    /// The users of `default` guard the management calls. A node cannot tell for a keyspace that it lacks.
+    private func resolveProtected(_ query: CallQuery, _ completion: @escaping Completion) {
+        resolveUnchecked(query) { [unowned self] result in
+            let selected = query.method.policy.selectsKeyspace ? try? result.get().group : nil
+            let group = selected ?? .defaultKeyspace
+            context.ask(context.owner(of: group)) { front, reply in
+                let owner = front.context
+                owner.gate.wait(for: .init(method: .range, group: group)) {
+                    [unowned owner] failure in
+                    let refusal = GRPCStatus(
+                        .permissionDenied,
+                        "martlet: " + ConnectionPolicy.refusal(on: "etcd")
+                    )
+                    reply(failure ?? (owner.requiresLogin(in: group) ? nil : refusal))
+                }
+            } completion: { (failure: GRPCStatus?) in
+                completion(failure.map { .failure($0) } ?? result)
+            }
+        }
+    }
+
     private func identify(
         _ query: CallQuery,
         _ metadata: StoredCallMetadata,
@@ -197,7 +231,8 @@ final class CallResolver {
         // In an open cluster a keyspace may still have users of its own, whom a backup does not know.
         guard context.access.governs(metadata.assertedIdentity) else {
             guard isOfNamedTenant(metadata.token) else {
-                return resolveUnchecked(query, completion)
+                return query.isProtected
+                    ? resolveProtected(query, completion) : resolveUnchecked(query, completion)
             }
             return completion(.failure(ErrorMapping.securityChanged))
         }
@@ -300,5 +335,12 @@ final class CallResolver {
             context.audit(query.method, by: caller, resource: resource, .denied)
         }
         completion(.failure(query.method.failure(status)))
+    }
+}
+
+extension ShardContext {
+    /// Whether this shard's replica of a keyspace has caught up, and has etcd's authentication enabled.
+    fileprivate func requiresLogin(in group: GroupID) -> Bool {
+        shard.keyspace(group)?.isGuarded == true && gate.admits(.init(method: .range, group: group))
     }
 }

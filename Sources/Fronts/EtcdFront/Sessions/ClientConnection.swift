@@ -150,6 +150,7 @@ extension ClientConnection {
             method: method,
             keyspace: keyspace,
             host: host,
+            isProtected: recorder.tracked?.policy.isProtected == true,
             timeoutNanoseconds: timeoutNanoseconds,
             refreshesMetadata: context.now >= nextRefresh
         )

@@ -64,6 +64,7 @@ public enum HTTP1RequestError: Error, Equatable {
     case bodyTooLarge
     case conflictingKeyspaces
     case unsupportedTransferEncoding
+    case foreignSite(CrossSiteGuard.Rejection)
 
     /// The node's request budget is exhausted.
     case overloaded
@@ -76,6 +77,7 @@ public enum HTTP1RequestError: Error, Equatable {
             case .bodyTooLarge: (413, "413 Request Entity Too Large")
             case .conflictingKeyspaces: (400, ErrorMapping.conflictingKeyspaces.message)
             case .unsupportedTransferEncoding: (501, "501 Not Implemented")
+            case .foreignSite(let rejection): (rejection.status, rejection.message)
             case .overloaded: (429, "429 Too Many Requests")
             }
         return ProbeResponse(status: status, body: reason + "\n")

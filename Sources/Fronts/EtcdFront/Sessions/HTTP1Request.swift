@@ -1,3 +1,6 @@
+internal import MartletEtcdWire
+internal import MartletSessions
+
 /// A validated HTTP/1 request head, or an HTTP/2 one converted to it.
 struct HTTP1Request {
     let head: ProbeRequest
@@ -14,7 +17,10 @@ struct HTTP1Request {
 
     var hasBody: Bool { isChunked || contentLength > 0 }
 
-    init(_ head: ProbeRequest, isHTTP10: Bool) throws(HTTP1RequestError) {
+    init(_ head: ProbeRequest, isHTTP10: Bool, policy: ConnectionPolicy?) throws(HTTP1RequestError)
+    {
+        var head = head
+        head.isProtected = policy?.isProtected == true
         self.head = head
         metadata = try RequestMetadata(head.headers)
         acceptsChunks = !isHTTP10
@@ -36,6 +42,21 @@ struct HTTP1Request {
             }
         }
         if head.method == "CONNECT" { keepsAlive = false }
+        do {
+            try (policy?.crossSite ?? CrossSiteGuard()).check(
+                method: head.method,
+                authority: metadata.host
+            ) { name in
+                head.headers.first { $0.name.lowercased() == name }?.value
+            }
+        } catch {
+            throw .foreignSite(error)
+        }
+    }
+
+    /// Nil unless the request is for the JSON gateway, and that is on.
+    func gatewayMethod(_ settings: EtcdFrontSettings) -> EtcdMethod? {
+        settings.servesGateway ? GatewayRoutes.method(of: RequestTarget(head.target).path) : nil
     }
 }
 

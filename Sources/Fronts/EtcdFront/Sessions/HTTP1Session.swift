@@ -164,7 +164,8 @@ public final class HTTP1Session {
         switch (event, state) {
         case (.failure(let error), _): throw error
         case (.head(let head, let isHTTP10), _):
-            try begin(HTTP1Request(head, isHTTP10: isHTTP10), channel)
+            let policy = connection.recorder.tracked?.policy
+            try begin(HTTP1Request(head, isHTTP10: isHTTP10, policy: policy), channel)
         case (.body(let bytes), .receiving):
             guard body.count + bytes.count <= context.settings.limits.gatewayBodyBytes else {
                 throw .bodyTooLarge
@@ -180,7 +181,7 @@ public final class HTTP1Session {
         _ request: HTTP1Request,
         _ channel: any HTTP1Channel
     ) throws(HTTP1RequestError) {
-        guard let method = GatewayRoutes.method(of: RequestTarget(request.head.target).path)
+        guard let method = request.gatewayMethod(context.settings)
         else {
             state = .probing
             let client = ProbeClient(

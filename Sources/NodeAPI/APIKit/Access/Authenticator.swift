@@ -60,7 +60,7 @@ public struct Authenticator: Sendable {
             anonymous.metadata = current
         }
         guard anonymous.metadata.tenancy.requiresAuthentication else {
-            guard allowsAnonymous else { throw APIError(.forbidden, Self.disabledMessage) }
+            if let reason = refusal(on: connection) { throw APIError(.forbidden, reason) }
             return anonymous
         }
         guard let credential = try await credential() else {
@@ -73,11 +73,18 @@ public struct Authenticator: Sendable {
         return try await identify(anonymous, by: credential, on: connection)
     }
 
+    /// Why a cluster that requires no login does not serve the connection; nil if it does.
+    public func refusal(on connection: HTTPConnection) -> String? {
+        guard allowsAnonymous else { return Self.disabledMessage }
+        guard let tracked = connection.tracked, tracked.policy.isProtected else { return nil }
+        return ConnectionPolicy.refusal(on: tracked.service)
+    }
+
     /// A caller without an identity, whose metadata tells whether it needs one.
     public func anonymousCaller(on connection: HTTPConnection) async throws(APIError) -> Caller {
         var image = try await node.requireServingMetadata()
         // The cluster may have just been secured through another node.
-        if !image.tenancy.requiresAuthentication, !allowsAnonymous {
+        if !image.tenancy.requiresAuthentication, refusal(on: connection) != nil {
             image = await refresh() ?? image
         }
         return caller(.anonymous, host: connection.host, image)

@@ -1,6 +1,7 @@
 public import HTTPTypes
 public import Hummingbird
 public import MartletHTTPFront
+internal import MartletSessions
 
 /// A service's routes on the HTTP port.
 public protocol APIRoutes: Sendable {
@@ -59,7 +60,6 @@ public struct RouteTable: Sendable {
     private var rootRoutes: [String: (errors: ErrorFormat, routes: [Method: Route])] = [:]
     private var metering = Metering.fronts
     private let authenticator: Authenticator
-    private let crossSite: CrossSiteGuard
     private let operators = RequestLimiter(
         totalMax: APILimits.requestsMax,
         callerMax: APILimits.callerRequestsMax
@@ -69,10 +69,7 @@ public struct RouteTable: Sendable {
         callerMax: APILimits.callerApplicationRequestsMax
     )
 
-    public init(_ authenticator: Authenticator, _ crossSite: CrossSiteGuard) {
-        self.authenticator = authenticator
-        self.crossSite = crossSite
-    }
+    public init(_ authenticator: Authenticator) { self.authenticator = authenticator }
 
     /// Adds a route under `/api/v1` for callers that have been admitted.
     ///
@@ -125,7 +122,7 @@ public struct RouteTable: Sendable {
         routes[path, default: [:]][method] = Route(query: [], respond: respond)
     }
 
-    public func install(in router: Router<HTTPContext>) {
+    public func install(in router: Hummingbird.Router<HTTPContext>) {
         let own = routes.map { (Self.prefix + $0.key, Self.ownErrors, $0.value) }
         let all = own + rootRoutes.map { ($0.key, $0.value.errors, $0.value.routes) }
         for method in Self.methods {
@@ -174,8 +171,14 @@ public struct RouteTable: Sendable {
             response.headers[.allow] = allowed
             return response
         }
+        do throws(CrossSiteGuard.Rejection) {
+            try context.connection.checkSite(of: request.head, requiresKnownHost: true)
+        } catch {
+            return errors(
+                APIError(error == .unknownHost ? .unknownHost : .forbidden, error.message)
+            )
+        }
         do {
-            try crossSite.check(request.head, on: context.connection)
             return try await route.respond(APIRequest(request, context, accepting: route.query))
         } catch {
             return errors(error)

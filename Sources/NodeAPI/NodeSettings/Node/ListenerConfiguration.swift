@@ -56,6 +56,9 @@ public struct ListenerConfiguration: Sendable, Equatable {
         self.address = address
     }
 
+    /// Whether every client needs a password or a certificate, whatever the cluster requires.
+    public var requiresLogin: Bool { requiresPassword || tls?.clientAuthority != nil }
+
     public var advertisedAddress: Address { advertised ?? address }
 
     /// The advertised address as a URL.

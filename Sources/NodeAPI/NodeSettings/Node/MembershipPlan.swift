@@ -157,6 +157,14 @@ struct MembershipPlan {
         }
         if let peerAdvertised, peerAdvertised != own {
             let message = "other nodes reach this one at \(own), not at \(peerAdvertised)"
+            // etcd's flags describe only the first start, so they may be out of date.
+            if let value = settings[.peerAdvertised] {
+                throw CLIError(
+                    failure: "\(value.label) contradicts \(label)",
+                    cause: message,
+                    fix: "remove \(value.spelling), or correct this node's entry"
+                )
+            }
             warnings.append(SettingWarning(setting: label, message: message))
         }
         peerAdvertised = own

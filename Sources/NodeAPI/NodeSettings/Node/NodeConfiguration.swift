@@ -18,6 +18,8 @@ public struct NodeConfiguration: Sendable {
     public var tlsRestrictions = TLSRestrictions()
     public var clientCertificateRules = CertificateRules()
     public var tokens = TokenSettings()
+    public var anonymousAccess = AnonymousAccess()
+    public var servesGateway = true
     public var adminAPI = AdminAPISettings()
     public var dns = DNSSettings()
 

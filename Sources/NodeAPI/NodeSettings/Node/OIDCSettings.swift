@@ -49,13 +49,6 @@ extension OIDCSettings {
             ]
         let given = all.flatMap(settings.values)
         guard let first = given.first else { return nil }
-        if let empty = given.first(where: { $0.text.trimmed.isEmpty }) {
-            throw CLIError(
-                failure: "\(empty.label) is empty",
-                cause: "perhaps a shell variable was not set",
-                fix: "give a value, or remove the setting"
-            )
-        }
         guard let issuer = settings[.oidcIssuer], let keys = settings[.oidcJWKS],
             settings[.oidcAudience] != nil
         else {

@@ -37,6 +37,7 @@ extension Settings {
         node.forcesNewCluster = try self[.forceNewCluster]?.boolean() ?? false
         node.recreatesLostPartitions = try self[.recreateLostPartitions]?.boolean() ?? false
         node.tlsRestrictions = try TLSRestrictions(self)
+        node.anonymousAccess = try AnonymousAccess(self)
         node.adminAPI = try AdminAPISettings(self)
         node.dns = try DNSSettings(self)
         node.oidc = try OIDCSettings(self)
@@ -75,6 +76,7 @@ extension Settings {
             forPeers: false,
             hasAuthority: verifiesClients
         )
+        node.servesGateway = try self[EtcdSettings.gateway]?.boolean() ?? true
         node.tokens = try TokenSettings(self)
         node.warnings += node.tokens.warnings
         node.discovery = try SRVDiscovery(

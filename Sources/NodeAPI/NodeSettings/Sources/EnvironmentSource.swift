@@ -1,6 +1,6 @@
 /// Reads settings from `MARTLET_*` or `ETCD_*` variables.
 ///
-/// An empty variable counts as unset.
+/// An empty variable counts as unset, unless it is one of the ``SecuritySettings``.
 struct EnvironmentSource {
     let prefix: String
 
@@ -20,13 +20,31 @@ struct EnvironmentSource {
     )
 
     /// The variables that are meant for a node, sorted by name.
-    func variables(in environment: [String: String]) -> [String] {
+    private func variables(in environment: [String: String]) -> [String] {
         environment.compactMap { variable, text in
-            guard variable.hasPrefix(prefix), !text.isEmpty else { return nil }
             let suffix = variable.dropFirst(prefix.count)
+            guard variable.hasPrefix(prefix),
+                !text.isEmpty || SecuritySettings.contains(SettingName.name(ofVariable: suffix))
+            else { return nil }
             return unrelated.contains(String(suffix)) || Self.isServiceLink(suffix) ? nil : variable
         }
         .sorted()
+    }
+
+    /// Warns of each variable, because shells often export them for clients; a security setting is an error.
+    func ignore(_ environment: [String: String]) throws(CLIError) -> [SettingWarning] {
+        let reason = "\(prefix)* variables are ignored with --dev, --cluster or --join"
+        return try variables(in: environment).map { variable throws(CLIError) in
+            let suffix = variable.dropFirst(prefix.count)
+            guard SecuritySettings.contains(SettingName.name(ofVariable: suffix)) else {
+                return SettingWarning(setting: variable, message: reason + "; use MARTLET_*")
+            }
+            throw CLIError(
+                failure: "the security setting \(variable) would not apply",
+                cause: reason,
+                fix: "rename it to MARTLET_\(suffix), or unset it"
+            )
+        }
     }
 
     func read(_ environment: [String: String]) throws(CLIError) -> SettingsLayer {
@@ -34,7 +52,7 @@ struct EnvironmentSource {
         for variable in variables(in: environment) {
             let key = SettingName.name(ofVariable: variable.dropFirst(prefix.count))
             guard let name = SettingName(key) else {
-                layer.warnings.append(unknown(variable, key: key))
+                layer.warnings.append(try unknown(variable, key: key))
                 continue
             }
             let text = environment[variable, default: ""].trimmed
@@ -54,7 +72,7 @@ struct EnvironmentSource {
             // A variable cannot be repeated, and a listener's own fields are separated by commas.
             let texts =
                 key == Setting.listener.name ? text.split(separator: ";").map(\.trimmed) : [text]
-            for text in texts {
+            for text in texts.isEmpty ? [""] : texts {
                 try layer.add(
                     SettingValue(text: text, spelling: variable, origin: .environment),
                     as: name
@@ -72,13 +90,24 @@ struct EnvironmentSource {
             || suffix.hasSuffix("SERVICE_HOST")
     }
 
-    private func unknown(_ variable: String, key: String) -> SettingWarning {
-        let hint = SettingName.suggestion(for: key).map { name in
-            "; did you mean \(prefix)\(String(name.uppercased().map { $0 == "-" ? "_" : $0 }))?"
+    private func unknown(_ variable: String, key: String) throws(CLIError) -> SettingWarning {
+        let meant = SettingName.suggestion(for: key)
+        let hint = meant.map { name in
+            "did you mean \(prefix)\(String(name.uppercased().map { $0 == "-" ? "_" : $0 }))?"
+        }
+        // Other programs use these prefixes too, so only a slip of a letter or two is taken for a setting.
+        if let meant, let hint, SecuritySettings.contains(meant),
+            Suggestion.distance(key, meant) <= min(2, key.count / 4)
+        {
+            throw CLIError(
+                failure: "unknown variable \(variable)",
+                cause: "it resembles a security setting, which would not apply",
+                fix: hint
+            )
         }
         return SettingWarning(
             setting: variable,
-            message: "unknown variable is ignored" + (hint ?? "")
+            message: "unknown variable is ignored" + (hint.map { "; " + $0 } ?? "")
         )
     }
 }

@@ -22,10 +22,10 @@ enum FileSource {
         var layer = SettingsLayer()
         for entry in entries {
             let name = try name(of: entry)
-            guard let value = entry.value else {
-                // A null value is unset, as in etcd's sample file.
-                continue
-            }
+            // A null value is unset, as in etcd's sample file, but for a security setting it is empty.
+            guard entry.value != nil || SecuritySettings.contains(entry.key) else { continue }
+            let value =
+                entry.value ?? SettingValue(text: "", spelling: entry.key, origin: entry.origin)
             try checkCharacters(of: value)
             try layer.add(value, as: name)
             layer.warnings +=

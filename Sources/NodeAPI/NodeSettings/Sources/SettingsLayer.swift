@@ -28,7 +28,13 @@ struct SettingsLayer {
             if !value.text.isEmpty { ignored[name] = value }
         case .unsupported(let rule):
             usesEtcdNames = true
-            guard !rule.accepts(value.text) else { return }
+            guard !rule.accepts(value.text) else {
+                // To etcd, `*` admits every web site.
+                if value.text == "*" {
+                    warnings.append(SettingWarning(setting: value.label, message: rule.cause))
+                }
+                return
+            }
             throw CLIError(
                 failure: "unsupported etcd setting \(value.label)",
                 cause: rule.cause,

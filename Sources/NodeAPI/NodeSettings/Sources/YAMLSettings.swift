@@ -46,14 +46,16 @@ enum YAMLSettings {
             case ("discovery-config", .mapping):
                 let value = SettingValue(text: "set", spelling: entry.key, origin: origin)
                 entries.append(FileSource.Entry(key: entry.key, origin: origin, value: value))
-            case ("client-transport-security", .null), ("peer-transport-security", .null),
-                ("socket-options", .null):
-                continue
-            case (_, .null):
-                entries.append(FileSource.Entry(key: key(entry.key), origin: origin))
+            case ("client-transport-security", .null), ("peer-transport-security", .null):
+                let setting: Setting = entry.key.hasPrefix("peer") ? .peerCertificate : .certificate
+                let value = SettingValue(text: "", spelling: entry.key, origin: origin)
+                entries.append(FileSource.Entry(key: setting.name, origin: origin, value: value))
+            case ("socket-options", .null): continue
             default:
                 let name = entry.key == "listeners" ? Setting.listener.name : key(entry.key)
-                for text in try texts(of: entry, name: name, at: origin) {
+                let texts = try texts(of: entry, name: name, at: origin)
+                if texts.isEmpty { entries.append(FileSource.Entry(key: name, origin: origin)) }
+                for text in texts {
                     var value = SettingValue(text: text, spelling: name, origin: origin)
                     value.yamlInteger = entry.value.integer
                     entries.append(FileSource.Entry(key: name, origin: origin, value: value))
@@ -88,6 +90,7 @@ enum YAMLSettings {
         name: String,
         at origin: SettingOrigin
     ) throws(CLIError) -> [String] {
+        if case .null = entry.value.content { return [] }
         var items = [entry.value]
         if case .sequence(let sequence) = entry.value.content { items = sequence }
         var texts: [String] = []

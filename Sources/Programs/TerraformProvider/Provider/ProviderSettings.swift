@@ -143,6 +143,15 @@ struct ProviderSettings {
         if user == nil, token == nil, block["client_certificate"] == .null {
             (user, token) = (variable("MARTLET_USER"), variable("MARTLET_TOKEN"))
         }
+        // One of the two variables may be empty, as in a template that passes both.
+        let isVariableEmpty = ["MARTLET_USER", "MARTLET_TOKEN"].contains { environment[$0] == "" }
+        let lacksLogin = user == nil && token == nil && block["client_certificate"] == .null
+        if user == "" || token == "" || lacksLogin && isVariableEmpty {
+            throw Problem(
+                summary,
+                "The user or token is empty. Give a value, or remove it and its variable."
+            )
+        }
         guard user == nil || token == nil else {
             throw Problem(summary, "Give either a user or a token, not both.")
         }

@@ -16,7 +16,9 @@ extension NodeConfiguration {
         } catch {
             throw error.complaint
         }
-        if let recorded { return try resuming(recorded) }
+        let resumed = try recorded.map(resuming)
+        try (resumed ?? self).anonymousAccess.checkPeerPort(of: resumed ?? self)
+        if let resumed { return resumed }
         guard !forcesNewCluster else {
             throw CLIError(
                 failure: "--force-new-cluster needs the data directory of a former member",
@@ -65,6 +67,7 @@ extension NodeConfiguration {
         configuration.resumeDiscovered(recorded.node, members: recorded.members)
         configuration = configuration.completed(origin: recorded.origin, joiners: recorded.others)
         configuration.formerClusters = recorded.formerClusters
+        configuration.anonymousAccess.resume(recorded.anonymous, of: self)
         if let text = recorded.kafkaAuth {
             guard let modes = KafkaAuthModes(text) else {
                 throw DataDirectoryError.malformed("\(dataDirectory)/node.json").complaint

@@ -18,6 +18,7 @@ extension NodeConfiguration {
         }
         settings.tokenLifetime.isRenewedByUse = tokens.isRenewedByUse
         settings.limitStreams(to: concurrentStreamsMax)
+        settings.servesGateway = servesGateway
         settings.hasPeerListener = peer != nil
         settings.allow(electionMilliseconds: raftTiming.electionMilliseconds)
         return settings

@@ -10,12 +10,13 @@ internal import NIOCore
 struct HomeShardProbes: NodeProbes {
     let runtime: NodeRuntime
 
-    func respond(to request: HTTPRequest) async -> Response {
+    func respond(to request: HTTPRequest, on connection: HTTPConnection) async -> Response {
         let host = request.authority.map { [(name: "host", value: $0)] } ?? []
         let probe = ProbeRequest(
             method: request.method.rawValue,
             target: request.path ?? "/",
-            headers: host + request.headerFields.map { ($0.name.canonicalName, $0.value) }
+            headers: host + request.headerFields.map { ($0.name.canonicalName, $0.value) },
+            isProtected: connection.isProtected
         )
         // Unlike a continuation, a stream also ends on cancellation, when the shard has stopped.
         let (replies, continuation) = AsyncStream.makeStream(of: ProbeResponse.self)

@@ -61,7 +61,7 @@ extension NodeConfiguration {
                 address: "\($0.address)",
                 loopback: $0.address.isLoopback,
                 tls: $0.tls != nil,
-                authenticates: $0.requiresPassword || $0.tls?.clientAuthority != nil
+                authenticates: $0.requiresLogin
             )
             report.advertised = "\($0.advertisedAddress)"
             return report

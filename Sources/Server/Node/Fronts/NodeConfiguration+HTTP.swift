@@ -23,12 +23,7 @@ extension NodeConfiguration {
     /// What the HTTP ports serve besides health checks and metrics.
     func httpServices(_ services: NodeServices, backups: BackupJobs) -> [any HTTPService] {
         guard adminAPI.mode != .off, !listeners(of: .http).isEmpty else { return [] }
-        let ownHosts = listeners.flatMap { [$0.address.host, $0.advertisedAddress.host] }
-        let options = AdminService.Options(
-            nodeName: name,
-            version: Version.number,
-            hosts: adminAPI.hosts + ownHosts.map { $0.lowercased() }
-        )
+        let options = AdminService.Options(nodeName: name, version: Version.number)
         return [
             AdminService(
                 services.authenticator,

@@ -37,10 +37,13 @@ struct ExposureWarning {
                 [.text("open", "peer \(openPeerPort)"), .text("fix", fix)]
             )
         }
-        var open = node.listeners.compactMap(Self.exposure)
+        var open = node.listeners.compactMap(exposure)
         if let openPeerPort { open.append("peer \(openPeerPort): anyone can act as a node") }
         if open.isEmpty { open = ["authenticated clients may do whatever no ACL covers"] }
-        let fix = "martlet cluster secure --admin NAME; see docs/operations/secure.md"
+        var fix = "martlet cluster secure --admin NAME; see docs/operations/secure.md"
+        if case let kept = node.anonymousAccess.inherited, !kept.isEmpty {
+            fix += "; until then, a new node needs --allow-anonymous " + kept.joined(separator: ",")
+        }
         return LogRecord(
             .warn,
             "the cluster does not require authentication",
@@ -48,8 +51,14 @@ struct ExposureWarning {
         )
     }
 
-    private static func exposure(of listener: ListenerConfiguration) -> String? {
-        guard !listener.requiresPassword, listener.tls?.clientAuthority == nil else { return nil }
+    private func exposure(of listener: ListenerConfiguration) -> String? {
+        guard !listener.requiresLogin else { return nil }
+        if !listener.address.isLoopback, listener.service != .http,
+            node.anonymousAccess.protects(listener)
+        {
+            return
+                "\(listener.service) \(listener.address): only this host is served without a login"
+        }
         switch listener.service {
         case .etcd:
             return

@@ -19,6 +19,7 @@ extension DataDirectory {
                 peers: configuration.admission?.peersText,
                 members: configuration.membersText,
                 kafkaAuth: configuration.inheritedKafkaAuth?.text,
+                anonymous: configuration.anonymousAccess.inherited.joined(separator: ","),
                 shards: shards,
                 forcesNewCluster: configuration.forcesNewCluster,
                 keys: keys

@@ -36,7 +36,7 @@ final class SimulatedHTTP: SimulationComponent {
             tokens: nil,
             logins: process.runtime.logins
         )
-        var table = RouteTable(authenticator, CrossSiteGuard(hosts: []))
+        var table = RouteTable(authenticator)
         routes.add(to: &table)
         let router = Hummingbird.Router(context: HTTPContext.self)
         table.install(in: router)

@@ -1,0 +1,60 @@
+import MartletNodeSettings
+import Testing
+
+@Suite struct AnonymousAccessTests {
+    private let exposed = "--dev --etcd h:1 --kafka h:2 --resp 127.0.0.1:3"
+
+    private func protected(_ node: NodeConfiguration) -> [String] {
+        node.listeners.filter(node.anonymousAccess.protects).map(\.service.rawValue)
+    }
+
+    @Test(arguments: [
+        ("", ["etcd", "kafka", "http", "resp"]), ("--allow-anonymous all", []),
+        ("--allow-anonymous kafka,http", ["etcd", "resp"]),
+        ("--kafka-auth password", ["etcd", "http", "resp"]),
+        ("--cert-file c --key-file k --client-ca-file a", ["http"]),
+    ])
+    func aListenerWithoutALoginIsProtectedUnlessItIsNamed(flags: String, services: [String]) throws
+    {
+        #expect(protected(try node("\(exposed) \(flags)")) == services)
+    }
+
+    @Test func etcdsURLsOpenOnlyTheirOwnPorts() throws {
+        let node = try node(
+            "--listen-client-urls http://:1 --listen-peer-urls http://:2 --resp h:3"
+        )
+        #expect(protected(node) == ["resp"])
+        try node.anonymousAccess.checkPeerPort(of: node)
+    }
+
+    @Test(arguments: [
+        ("", false), ("--allow-anonymous etcd", false), ("--peer-auto-tls", false),
+        ("--allow-anonymous peer", true), ("--peer 127.0.0.1:1", true),
+        ("--peer-cert-file c --peer-key-file k --peer-ca-file a", true),
+    ])
+    func thePeerPortNeedsACAOrItsName(flags: String, starts: Bool) throws {
+        let node = try node("--name a --data-dir d --cluster a=h:1 \(flags)")
+        #expect(((try? node.anonymousAccess.checkPeerPort(of: node)) != nil) == starts)
+    }
+
+    @Test(
+        arguments: [
+            (nil, "", ["etcd", "kafka"]), ("etcd", "", ["etcd"]), ("", "", []),
+            (nil, "--allow-anonymous none", []), ("etcd", "--allow-anonymous kafka", []),
+        ] as [(String?, String, [String])]
+    )
+    func onlyWhatAnEarlierReleaseExposedIsInherited(
+        recorded: String?,
+        flags: String,
+        ports: [String]
+    ) throws {
+        let node = try node("\(exposed) \(flags)")
+        var access = node.anonymousAccess
+        access.resume(recorded, of: node)
+        #expect(access.inherited == ports)
+    }
+
+    @Test(arguments: ["dns", "true", "none,etcd"]) func otherWordsAreErrors(text: String) {
+        expectError("invalid port", "--dev --allow-anonymous \(text)")
+    }
+}
