@@ -111,12 +111,18 @@ def test_image_is_built_with_the_projects_toolchain_and_libraries():
     assert set(run(ROOT / "Tools/libraries", "--list").stdout.split()) <= set(DOCKERFILE.split())
 
 
-def test_default_command_serves_published_ports(tmp_path):
+@pytest.mark.parametrize("as_documented", [True, False])
+def test_default_command_serves_the_published_ports_that_are_named(tmp_path, as_documented):
     with Engine(tmp_path, ["martlet"]) as engine:
         engine.start_bridge()
-        engine.start("martlet", [(port, port) for port in IMAGE["EXPOSE"].split()], json.loads(IMAGE["CMD"]))
+        ports = [(port, port) for port in IMAGE["EXPOSE"].split()]
+        allowed = re.findall(r"-e (MARTLET_ALLOW_ANONYMOUS)=(\S+)", (ROOT / "docs/install.md").read_text())
+        engine.start("martlet", ports, json.loads(IMAGE["CMD"]), dict(allowed) if as_documented else {})
         host = engine.host
         engine.wait_for("martlet", host, "curl", "--fail", "http://127.0.0.1:8080/readyz")
+        if not as_documented:
+            assert "--allow-anonymous etcd" in host.run(MARTLET, "kv", "get", "k", check=False).stderr
+            return
         assert host.etcdctl("127.0.0.1:2379", "put", "hello", "world") == "OK\n"
         host.run(MARTLET, "topic", "create", "orders")
         host.kcat("127.0.0.1:9092", "-P", "-t", "orders", input="first\n")

@@ -13,6 +13,7 @@ PAGES = ("bootstrap", "scale", "secure", "tenants", "acls", "backup", "upgrade",
 PAGES += ("lost-password",)
 BOB = "--context acme --user acme/bob --password-file bob.txt"
 MEMBERS = "etcdctl member list --dial-timeout=30s --command-timeout=30s"
+ON_N1 = "--endpoints 10.0.0.1:2379 --cacert /etc/martlet/tls/client-ca.pem"
 CURL = "curl -fsS --cacert certs/client-ca.pem"
 
 
@@ -34,7 +35,7 @@ def sync(machines):
 
 def wait_for_feature_level(machines):
     def is_reached():
-        status = json.loads(output(machines, "cluster upgrade status --user '' -o json"))
+        status = json.loads(machines.shell(f"martlet cluster upgrade status -o json {ON_N1}", "n1").stdout)
         return status["level"] == status["newest_level"]
 
     wait_until(is_reached, "the new cluster's feature level", ignore=AssertionError)
@@ -49,7 +50,7 @@ def assert_first_data_is_there(machines):
 
 def start(machines):
     """The first node takes over the data of a --dev node, which could not grow."""
-    ports = "--etcd 10.0.0.1:2379 --kafka 10.0.0.1:9092 --http 10.0.0.1:8080"
+    ports = "--etcd 10.0.0.1:2379 --kafka 10.0.0.1:9092 --http 10.0.0.1:8080 --allow-anonymous all"
     machines.start("n1", f"start --dev --data-dir /var/lib/martlet {ports}")
     machines.shell("martlet context create trial --endpoints 10.0.0.1:2379")
     machines.eventually("martlet kv put origin dev")
@@ -76,13 +77,14 @@ def secure(machines):
     assert "optional" in output(machines, "cluster secure --status")
     fails(machines, "tenant create early", 1, "cluster secure")
     machines.shell("echo secret >legacy.txt; martlet user create legacy <legacy.txt")
-    *preparation, require = guide("secure", "Require authentication")
+    *preparation, require, close = guide("secure", "Require authentication")
     for step in preparation:
         machines.run_step(step)
     fails(machines, "cluster secure --admin root --user ''", 1, "locked out")
     fails(machines, "cluster secure --admin root --password-file legacy.txt", 77, "authentication failed")
     warnings = machines.run_step(require).stderr
     assert "have no ACLs" in warnings and "legacy" in warnings
+    machines.run_step(close)
     fails(machines, "kv get color --user ''", 77, "requires a login")
     machines.follow("secure", "Use the cluster")
 
@@ -169,12 +171,13 @@ def restore(machines):
     for node in NODES:
         assert machines.services[node].stop(signal.SIGKILL) == -signal.SIGKILL
         shutil.rmtree(machines.folder / node / "var/lib/martlet")
+    password = (machines.folder / "reader/root.txt").read_text()
     for step in guide("restore", "Restore after a disaster"):
         if "user create" in step.command:
             wait_for_feature_level(machines)
         if "backup restore" in step.command:
             grow(machines, files=False)
-        machines.run_step(step)
+        machines.run_step(step, typed=password if "--cacert" in step.command else "")
     assert_first_data_is_there(machines)
     assert output(machines, f"consume orders {BOB}") == "one\n"
     members = machines.shell(f"{MEMBERS} --endpoints https://10.0.0.1:2379 --cacert certs/client-ca.pem")
@@ -187,7 +190,8 @@ def undo_security(machines):
     assert "with 1 keyspace, 1 topic and 2 users" in output(machines, "tenant delete acme")
     fails(machines, f"kv get greeting {BOB}", 77, "authentication failed")
     machines.shell("martlet cluster secure --disable")
-    assert "blue" in output(machines, "kv get color --user ''")
+    fails(machines, "kv get color --user ''", 77, "--allow-anonymous etcd")
+    assert "blue" in machines.shell(f"martlet kv get color {ON_N1}", "n1").stdout
 
 
 @pytest.mark.timeout(900)

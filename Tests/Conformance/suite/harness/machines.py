@@ -57,8 +57,12 @@ class Machines(ExitStack):
             pattern = rf"\b(n|10\.0\.0\.){example[1]}\b"
             command, text = (re.sub(pattern, rf"\g<1>{node[1]}", each) for each in (command, text))
         command, _, place = command.partition("# on ")
+        command = command.strip().removeprefix("sudo ")
+        if typed:
+            # Without a terminal, a login's password comes from this variable.
+            command = f"MARTLET_PASSWORD={shlex.quote(typed.strip())} {command}"
         for machine in NODES if place == "every node" else [place or "reader"]:
-            done = self._run_on(machine, Step(command.strip().removeprefix("sudo "), step.output, text))
+            done = self._run_on(machine, Step(command, step.output, text))
         return done
 
     def _run_on(self, machine, step):
