@@ -61,6 +61,7 @@ struct Contexts: ParsableCommand {
         }
 
         func run() throws {
+            try Context.checkNoneIsEmpty(fields.given, replacing: nil)
             let store = ContextStore()
             guard let properties else { return try create(fields.given, in: store) }
             let settings = try KafkaClientSettings(
