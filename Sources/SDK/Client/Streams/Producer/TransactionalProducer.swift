@@ -29,6 +29,12 @@ public final class TransactionalProducer: Sendable {
 
         /// Whether the outcome of the last commit is unknown.
         var mayBeCommitted = false
+
+        /// Whether an interrupted commit succeeded, if a later transaction found that out before `recover()`.
+        var unreportedOutcome: Bool?
+
+        /// Whether a transaction failed after that, so that `recover()` could be asked about either.
+        var isOutcomeAmbiguous = false
     }
 
     /// The transactions in whose bodies the current task runs.
@@ -76,6 +82,12 @@ public final class TransactionalProducer: Sendable {
         try await takingTurn {
             try await engine.telemetry.measure("transaction", kind: .internal) {
                 let transaction = try await begin()
+                var isCommitted = false
+                defer {
+                    if !isCommitted {
+                        session.withLock { $0.isOutcomeAmbiguous = $0.unreportedOutcome != nil }
+                    }
+                }
                 let result: Result
                 do {
                     result = try await Self.$enclosing.withValue(Self.enclosing + [transaction]) {
@@ -88,6 +100,7 @@ public final class TransactionalProducer: Sendable {
                     throw fatalFailure ?? error
                 }
                 try await commit(transaction)
+                isCommitted = true
                 return result
             }
         }
@@ -95,13 +108,28 @@ public final class TransactionalProducer: Sendable {
 
     /// Completes a commit or abort that an error interrupted, as the next transaction would.
     ///
-    /// On a new producer, it fences the previous producers with this transactional ID. Call it before
-    /// any task starts another transaction, after which it returns false whatever the outcome was.
+    /// On a new producer, it fences the previous producers with this transactional ID.
     ///
     /// - Returns: Whether a transaction whose outcome was unknown has turned out to be committed.
     /// - Throws: ``MartletError`` if the coordinator is still unavailable, or the producer is not usable.
+    ///   Its ``MartletError/isOutcomeUnknown`` is also true if another transaction has failed since that one.
     @discardableResult
-    public func recover() async throws -> Bool { try await takingTurn { try await settle() } }
+    public func recover() async throws -> Bool {
+        try await takingTurn {
+            let isCommitted = try await settle()
+            let (earlier, isAmbiguous) = session.withLock {
+                ($0.unreportedOutcome.take(), $0.isOutcomeAmbiguous)
+            }
+            guard isAmbiguous else { return earlier ?? isCommitted }
+            var error = MartletError(
+                .invalidArgument,
+                "another transaction failed before recover() was called for an interrupted commit: "
+                    + "read the topics to find out which were committed"
+            )
+            error.isOutcomeUnknown = true
+            throw error
+        }
+    }
 
     /// Takes the transactional ID back as a new producer would, even after being fenced.
     package func fenceOthers() async throws {
@@ -133,8 +161,10 @@ public final class TransactionalProducer: Sendable {
     }
 
     private func begin() async throws -> StreamsTransaction {
+        let wasInterrupted = session.withLock { $0.mayBeCommitted }
         do {
-            try await settle()
+            let isCommitted = try await settle()
+            if wasInterrupted { session.withLock { $0.unreportedOutcome = isCommitted } }
         } catch {
             // The unknown outcome is that of an earlier transaction.
             guard var error = error as? MartletError else { throw error }
