@@ -52,7 +52,9 @@ struct SourcePartition {
         guard let answer = response.topics.first?.partitions.first else {
             throw KafkaClientError.invalidResponse("Fetch lacks the requested partition")
         }
-        try answer.errorCode.require("the source")
+        guard answer.errorCode == KafkaErrorCode.none else {
+            throw answer.errorCode.fetchError(of: "offset \(position) of the source")
+        }
         return try CommittedBatches(answer, from: position, before: end, codecs: .system)
     }
 

@@ -54,7 +54,7 @@ enum AuditRoutes {
             return (record, json.count)
         }
         guard page.unavailable.isEmpty else {
-            throw APIError(.unavailable, "the audit topic has no leader")
+            throw APIError(.unavailable, "the audit topic has no leader, or damaged records")
         }
         return Page(items: page.items, nextCursor: page.next?.text)
     }

@@ -204,7 +204,14 @@ struct ShareSession {
                 guard let name = names[topic.topicID], !answer.errorCode.isRetriable,
                     answer.errorCode != .fencedStateEpoch
                 else {
-                    context.state.update { $0.lose([partition], at: node) }
+                    context.state.update {
+                        // Unreadable records do not end the locks on the records before them.
+                        if answer.errorCode == .kafkaStorageError {
+                            $0.forgetLeader(of: [partition], at: node)
+                        } else {
+                            $0.lose([partition], at: node)
+                        }
+                    }
                     result.isPartial = true
                     continue
                 }

@@ -88,10 +88,15 @@ struct ShareState: Sendable {
         }
     }
 
-    /// Forgets that a broker leads these partitions, or any if nil, and the locks that it had granted.
-    mutating func lose(_ partitions: Set<SharePartition>?, at node: Int32) {
+    /// Stops fetching these partitions from a broker, or any if nil, until the metadata names it again.
+    mutating func forgetLeader(of partitions: Set<SharePartition>?, at node: Int32) {
         led[node] = partitions.flatMap { led[node]?.subtracting($0) }
         if led[node]?.isEmpty == true { led[node] = nil }
+    }
+
+    /// Forgets that a broker leads these partitions, or any if nil, and the locks that it had granted.
+    mutating func lose(_ partitions: Set<SharePartition>?, at node: Int32) {
+        forgetLeader(of: partitions, at: node)
         let isLost = { (partition: SharePartition) in partitions?.contains(partition) ?? true }
         let kept = locks[node]?.held.filter { !isLost($0.key) } ?? [:]
         locks[node]?.held = kept

@@ -34,7 +34,7 @@ export function recordSelection(topic, max) {
       const page = await api.get(path`/topics/${topic}/messages`, { ...query, limit, cursor });
       const [offline] = page.unavailable_partitions;
       if (offline !== undefined) {
-        throw new InputError(input, `Partition ${offline} has no leader. Choose another, or wait.`);
+        throw new InputError(input, `Partition ${offline} has no leader, or damaged records.`);
       }
       for (const listed of page.items) {
         const record = isPartial(listed) ? await wholeRecord(topic, listed) : listed;

@@ -198,6 +198,10 @@ struct LeaderFetcher: Sendable {
             // The topic may have been recreated, which only the metadata tells.
             state.partitions.setLeader(of: fetch.partition, to: nil)
         }
+        context.logger.warning(
+            "consumer's offset is no longer in the log, so offsetReset applies",
+            metadata: ["partition": "\(fetch.partition)", "offset": "\(fetch.offset)"]
+        )
     }
 }
 
