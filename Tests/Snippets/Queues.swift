@@ -36,7 +36,7 @@ enum QueueSnippets {
     static func administration(client: StreamsClient) async throws {
         try await client.admin.alterShareGroupConfigs(
             "thumbnails",
-            to: ["share.auto.offset.reset": "earliest", "share.delivery.count.limit": "3"]
+            to: ["errors.deadletterqueue.topic.name": "failed-uploads"]
         )
         let group = try await client.admin.describeShareGroup("thumbnails")
         for (partition, progress) in group.partitions { print(partition, progress.lag ?? 0) }

@@ -2,7 +2,7 @@ public import MartletModel
 
 /// Checks one share group in one partition, from what its members and its dead-letter topic have seen.
 ///
-/// The group must have a dead-letter topic, so that every record has a visible end.
+/// The group must have a dead-letter topic, or no limit and no rejections, so that every record has a visible end.
 public struct ShareChecker: Sendable {
     /// A member's final decision about a record.
     public enum Verdict: Sendable {

@@ -88,6 +88,28 @@ def test_the_commands(acme, name):
     assert "there is no share group" in queue(acme, "describe", name, check=False).stderr
 
 
+def test_a_consumer_group_reads_an_added_partition_from_its_start(acme, name):
+    create_topic(acme, name)
+    produce(acme, name, [b"before"])
+    command = ("consume", name, "--group", name, "--from", "end")
+    assert acme.cli(*command).stdout == ""
+    acme.cli("topic", "set", name, "--partitions", "2", "--yes")
+    for partition in (0, 1):
+        produce(acme, name, [b"%d" % partition], partition=partition)
+    assert sorted(acme.cli(*command).stdout.split()) == ["0", "1"]
+
+
+def test_a_follower_reads_an_added_partition_from_its_start(acme, name):
+    create_topic(acme, name)
+    produce(acme, name, [b"skipped", b"last"])
+    command = [acme.cluster.binary, "consume", name, "--from=-1", "--follow", *acme.connection_flags("kafka")]
+    with Process(command, acme.folder / "follower.log", acme.env) as follower:
+        wait_until(lambda: follower.log, "the last record")
+        acme.cli("topic", "set", name, "--partitions", "2", "--yes")
+        produce(acme, name, [b"a", b"b"], partition=1)
+        wait_until(lambda: follower.log.split() == ["last", "a", "b"], "the new partition")
+
+
 @pytest.mark.long
 def test_a_consumer_group_is_not_a_queue(acme, name):
     create_topic(acme, name)
@@ -100,7 +122,7 @@ def test_a_consumer_group_is_not_a_queue(acme, name):
 
 def test_the_manual(acme):
     with Runbook(acme.cluster, "docs/services/queues.md", "From the command line") as page:
-        for command in ("topic create", "produce", "reset", "settings", "consume", "describe"):
+        for command in ("topic create", "produce", "consume", "describe"):
             page.run(command)
 
 

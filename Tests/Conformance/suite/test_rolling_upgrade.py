@@ -10,7 +10,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from harness import MARTLET, PASSWORD, create_topic, run, wait_until
+from harness import MARTLET, PASSWORD, create_topic, produce, run, wait_until
 from harness.admin import AdminAPI, APIError, with_admin_api
 from harness.workloads import JavaPipeline, Keys, package_index, wait_for_progress
 from released import FEATURE_LEVELS, FIRST, LAST, services, state, unpack
@@ -85,6 +85,34 @@ def test_old_and_new_nodes_serve_each_others_features(make_cluster):
 
     for offset, node in enumerate(cluster.nodes):
         check(AdminAPI.of(acme, node), offset)
+
+
+@pytest.mark.skipif(FEATURE_LEVELS[COMMIT] != 15, reason="the last release with Kafka's queue defaults")
+def test_a_queue_gets_the_jobs_that_the_release_would_skip(make_cluster):
+    cluster = make_cluster(3, binary=os.environ["RELEASED_MARTLET"])
+
+    def queue(*words):
+        return run(MARTLET, "queue", *words, "--endpoints", cluster.bootstrap, "--timeout=30").stdout
+
+    def take(count, *words):
+        words = ("consume", "workers", "jobs", "--follow", "-n", count, "-o", "json", *words)
+        records = map(json.loads, queue(*words).splitlines())
+        return sorted((record["value"], record["delivery_count"]) for record in records)
+
+    create_topic(cluster, "jobs")
+    queue("reset", "workers", "--topic", "jobs", "--to", "start")
+    produce(cluster, "jobs", [b"failing"])
+    # Old nodes apply what a new leader proposes, and the other way round.
+    for count, node in enumerate(cluster.nodes, 1):
+        assert take(1, "--ack", "release") == [("failing", count)]
+        restart(node, MARTLET, [])
+    cluster.binary = MARTLET
+    cluster.cli("topic", "set", "jobs", "--partitions", "2", "--yes")
+    produce(cluster, "jobs", [b"added"], partition=1)
+    wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
+    wait_until(lambda: json.loads(queue("describe", "workers", "-o", "json"))["lag"] == 2, "the lag")
+    for count in range(1, 5):
+        assert take(2, "--ack", "release") == [("added", count), ("failing", count + 3)]
 
 
 @pytest.mark.timeout(1800)

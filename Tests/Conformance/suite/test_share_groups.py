@@ -9,7 +9,7 @@ from confluent_kafka import AcknowledgeType, KafkaException
 
 from harness import create_topic, produce
 from harness.admin import with_admin_api
-from harness.share import configure, drain, share_consumer, take
+from harness.share import configure, describe, drain, queue, share_consumer, take
 
 
 @pytest.fixture(scope="module")
@@ -51,13 +51,25 @@ def test_java_share_consumers_outlive_their_leader(tenants, acme, java, name):
     cluster.wait_for_brokers()
 
 
+def test_the_first_jobs_of_an_added_partition_are_counted_and_delivered(acme, name):
+    create_topic(acme, name, replicas=2)
+    produce(acme, name, [b"before"])
+    configure(acme, name, {"share.auto.offset.reset": "latest"})
+    assert queue(acme, "consume", name, name).stdout == ""
+    acme.cli("topic", "set", name, "--partitions", "2", "--yes")
+    for partition in (0, 1):
+        produce(acme, name, [b"%d" % partition] * 2, partition=partition)
+    assert [each["lag"] for each in describe(acme, name)["partitions"]] == [2, 2]
+    assert sorted(drain(acme, name, name, 4)) == [(b"0", 1), (b"0", 1), (b"1", 1), (b"1", 1)]
+
+
 def test_a_restored_group_continues_at_its_first_unfinished_record(tenants, acme, name):
     create_topic(acme, name, replicas=2)
     produce(acme, name, [b"0", b"1", b"2", b"3"])
     worker = tenants.create_user("acme/worker")
     tenants.allow("acme/worker", "--consumer", "--topic", name, "--group", name)
     tenants.allow("acme/worker", "--operation", "alter-configs", "--group", name)
-    configure(worker, name, {"share.auto.offset.reset": "earliest"})
+    configure(worker, name, {"share.delivery.count.limit": "3"})
     with pytest.raises(KafkaException, match="TOPIC_AUTHORIZATION_FAILED"):
         configure(worker, name, {"errors.deadletterqueue.topic.name": name})
     with closing(share_consumer(worker, name, name)) as consumer:

@@ -10,6 +10,7 @@ import Testing
 
 /// A member of a share group on one connection, with the partitions of one topic in its session.
 final class ShareClient {
+    private let broker: Broker
     let client: Client
     let group: ByteSlice
     let member: ByteSlice
@@ -25,6 +26,7 @@ final class ShareClient {
         topic: ByteSlice = "jobs",
         client: Client? = nil
     ) throws {
+        self.broker = broker
         self.client = client ?? Client(broker)
         self.group = group
         self.member = member
@@ -81,6 +83,13 @@ final class ShareClient {
         return response.ranges
     }
 
+    /// Like `fetch`, but waits for a partition in which the group has yet to start.
+    func fetchSoon() throws -> [String] {
+        try client.send(request(wait: 1_000), version: 2)
+        broker.pass(milliseconds: 1_100)
+        return (try client.answer(version: 2) as ShareFetchResponse?)?.ranges ?? []
+    }
+
     /// Acknowledges records of partition 0.
     @discardableResult
     func acknowledge(
@@ -130,11 +139,14 @@ extension Client {
         return try #require(response.resources.first).errorCode
     }
 
-    /// The start offset and lag in partition 0, or nil if the group has no progress there.
-    func progress(of group: ByteSlice = "workers", in topic: ByteSlice = "jobs") throws -> [Int64]?
-    {
+    /// The start offset and lag in a partition, or nil if the group does not consume it.
+    func progress(
+        of group: ByteSlice = "workers",
+        in topic: ByteSlice = "jobs",
+        partition: Int32 = 0
+    ) throws -> [Int64]? {
         let request = DescribeShareGroupOffsetsRequest(
-            groups: [.init(groupID: group, topics: [.init(name: topic, partitions: [0])])]
+            groups: [.init(groupID: group, topics: [.init(name: topic, partitions: [partition])])]
         )
         let response: DescribeShareGroupOffsetsResponse = try ask(request, version: 1)
         let found = try #require(response.groups.first?.topics.first?.partitions.first)

@@ -26,8 +26,7 @@ import Testing
             broker.shard.propose(.coordinatorsFounded)
             try broker.create("jobs", partitions: partitions, topic)
             admin = Client(broker)
-            let all = ["share.auto.offset.reset": "earliest"].merging(settings) { $1 }
-            try #require(try admin.configure(all) == .none)
+            if !settings.isEmpty { try #require(try admin.configure(settings) == .none) }
         }
 
         /// Writes one batch.
@@ -48,6 +47,21 @@ import Testing
                 broker.pass(milliseconds: 100)
                 admin.runWorkers()
             }
+        }
+
+        func addPartition() throws {
+            let request = CreatePartitionsRequest(
+                topics: [.init(name: "jobs", count: 2, assignments: nil)]
+            )
+            let response: CreatePartitionsResponse = try admin.ask(request, version: 3)
+            try #require(response.errorCodes == [])
+            broker.pass(milliseconds: 500)
+        }
+
+        func stored(_ index: Int = 0) throws -> Partition {
+            let id = try #require(broker.shard.metadata?.topic(named: "jobs")).partitions[index]
+                .group
+            return try #require(broker.owner(of: id).partition(id))
         }
 
         func deleteGroup() throws -> [KafkaErrorCode] {
@@ -216,7 +230,7 @@ import Testing
         #expect(try queue.admin.committedValues(of: "dead").map(\.count) == [1_000])
     }
 
-    @Test func theFirstFetchSetsTheStartOffset() throws {
+    @Test func theSubscriptionSetsTheStartOffset() throws {
         let queue = try Queue()
         try queue.produce(2, age: 7_200_000)
         try queue.produce(3, age: 60_000)
@@ -225,6 +239,108 @@ import Testing
             _ = try ShareClient(queue.broker, group: ByteSlice(strategy))
             #expect(try queue.admin.progress(of: ByteSlice(strategy))?.first == Int64(start))
         }
+    }
+
+    @Test(arguments: [nil, "latest", "by_duration:PT1H"])
+    func anAddedPartitionIsDeliveredFromItsStart(strategy: String?) throws {
+        let queue = try Queue(strategy.map { ["share.auto.offset.reset": $0] } ?? [:])
+        _ = try ShareClient(queue.broker)
+        try queue.addPartition()
+        try queue.produce(3, partition: 1, age: 7_200_000)
+        #expect(try queue.admin.progress(partition: 1) == [0, 3])
+        let member = try ShareClient(queue.broker, "b")
+        #expect(try member.fetchSoon() == ["0-2#1"])
+    }
+
+    @Test(arguments: [false, true])
+    func latestSkipsNothingAfterTheSubscription(isTopicNew: Bool) throws {
+        let queue = try Queue(["share.auto.offset.reset": "latest"])
+        let topic: ByteSlice = isTopicNew ? "later" : "jobs"
+        let join = ShareGroupHeartbeatRequest(
+            groupID: "workers",
+            memberID: "early",
+            subscribedTopicNames: [topic]
+        )
+        #expect(
+            (try queue.admin.ask(join, version: 1) as ShareGroupHeartbeatResponse).errorCodes == []
+        )
+        if isTopicNew { try queue.broker.create(topic.text) }
+        #expect(try queue.admin.write("job", to: topic) == .none)
+        #expect(try ShareClient(queue.broker, topic: topic).fetchSoon() == ["0-0#1"])
+    }
+
+    @Test func aGroupWithoutMembersStartsInAnAddedPartition() throws {
+        let queue = try Queue()
+        #expect(try queue.reset(to: 0) == [])
+        try queue.addPartition()
+        queue.broker.pass(milliseconds: 11_000)
+        #expect(try queue.stored(1).shareGroupIDs.count == 1)
+        #expect(try queue.deleteGroup() == [])
+        #expect(try queue.stored(1).shareGroupIDs == [])
+    }
+
+    @Test func abortedRecordsAreNoJobs() throws {
+        let queue = try Queue()
+        let member = try ShareClient(queue.broker)
+        var producer = Transactor()
+        try producer.begin(queue.admin)
+        for commits in [false, true] {
+            #expect(try producer.write("job", to: "jobs", queue.admin) == .none)
+            #expect(try member.fetch() == [])
+            #expect(try producer.end(commits, queue.admin) == .none)
+        }
+        #expect(try member.fetchSoon() == ["2-2#1"])
+    }
+
+    @Test func failingRecordsTakeSlowTurnsAndHoldUpNoOthers() throws {
+        let queue = try Queue()
+        let member = try ShareClient(queue.broker)
+        try queue.produce(2)
+        for count in 1...5 {
+            #expect(try member.fetch() == ["0-1#\(count)"])
+            try member.acknowledge(0...1, .release)
+        }
+        for (offset, count): (Int64, Int) in [(0, 6), (1, 6), (0, 7)] {
+            queue.pass(milliseconds: 300)
+            #expect(try member.fetch() == ["\(offset)-\(offset)#\(count)"])
+            try member.acknowledge(offset...offset, .release)
+            #expect(try member.fetch() == [])
+        }
+        try queue.produce(3)
+        queue.pass(milliseconds: 300)
+        #expect(try member.fetch() == ["2-4#1"])
+        #expect(try member.fetch() == ["1-1#7"])
+        try member.acknowledge(1...4, .accept)
+        #expect(try member.fetch() == ["0-0#8"])
+    }
+
+    @Test func aDeadLetterTopicEndsARecordAfterFiveDeliveries() throws {
+        let queue = try Queue(["errors.deadletterqueue.topic.name": "dead"])
+        try queue.broker.create("dead")
+        let member = try ShareClient(queue.broker)
+        try queue.produce(1)
+        for count in 1...5 {
+            #expect(try member.fetch() == ["0-0#\(count)"])
+            try member.acknowledge(0...0, .release)
+        }
+        queue.pass(milliseconds: 500)
+        #expect(try queue.admin.committedValues(of: "dead") == ["0"])
+        #expect(try member.fetch() == [])
+    }
+
+    @Test(arguments: [false, true])
+    func onlyAChosenRetentionDeletesABacklog(isChosen: Bool) throws {
+        let queue = try Queue(topic: isChosen ? ["retention.ms": "604800000"] : [:])
+        try #require(
+            try queue.broker.configure(["log.retention.check.interval.ms": "1000"]) == .none
+        )
+        for _ in 0..<3 { try queue.produce(1, age: 8 * 86_400_000) }
+        #expect(try queue.reset(to: 1) == [])
+        queue.pass(milliseconds: 6_000)
+        #expect(try queue.stored().logStartOffset == Offset(isChosen ? 3 : 1))
+        #expect(try queue.deleteGroup() == [])
+        queue.pass(milliseconds: 3_000)
+        #expect(try queue.stored().logStartOffset == Offset(3))
     }
 
     @Test func progressChangesOnlyWhileTheGroupIsEmpty() throws {
@@ -260,7 +376,8 @@ import Testing
         #expect(
             assigned?.map(\.partitions) == [[0, 1]] && assigned?.first?.topicID != member.topicID
         )
-        #expect(try queue.admin.progress() == nil)
+        try queue.produce(2)
+        #expect(try queue.admin.progress() == [0, 2])
     }
 
     @Test func aGroupIDHasOneType() throws {

@@ -55,9 +55,7 @@ struct ConsumeQueue: AsyncParsableCommand {
         }
         if let count, count < 1 { throw ValidationError("-n must be at least 1.") }
         if ack == .release, count == nil {
-            throw ValidationError(
-                "--ack release needs -n: a released record comes back until its deliveries are used up."
-            )
+            throw ValidationError("--ack release needs -n: a released record comes back.")
         }
     }
 

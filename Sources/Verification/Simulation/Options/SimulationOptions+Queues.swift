@@ -5,7 +5,9 @@ internal import MartletStreams
 struct QueueOptions: Sendable {
     var members: Int
     var isolation: Isolation
-    var deliveryLimit: Int16
+
+    /// Nil for the defaults: no limit and no dead-letter topic, so members reject nothing.
+    var deliveryLimit: Int16?
     var recordLocksMax: Int
 
     /// When the dead-letter topic is created, in nanoseconds; letters have to wait for a late one.
@@ -37,5 +39,6 @@ extension SimulationOptions {
             recordLocksMax: random.pick([20, 100, 2_000]),
             deadLetterTopicTime: random.pick([0, 0, 3_000_000_000])
         )
+        if random.happens(permille: 200) { streams.queue?.deliveryLimit = nil }
     }
 }

@@ -6,7 +6,7 @@ internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams
 
-/// Configures a share group with a dead-letter topic, runs its members, and checks what became of each record.
+/// Configures a share group, runs its members, and checks what became of each record.
 final class QueueWorkload: SimulationComponent, Workload {
     static let group: ByteSlice = "consumers"
     static let lockMilliseconds: UInt64 = 1_000
@@ -79,13 +79,17 @@ final class QueueWorkload: SimulationComponent, Workload {
 
     private static func settings(_ queue: QueueOptions) -> IncrementalAlterConfigsRequest {
         let isolation = queue.isolation == .readCommitted ? "read_committed" : "read_uncommitted"
-        let settings = [
-            ("share.auto.offset.reset", "earliest"), ("share.isolation.level", isolation),
+        var settings = [
+            ("share.isolation.level", isolation),
             ("share.record.lock.duration.ms", "\(lockMilliseconds)"),
-            ("share.delivery.count.limit", "\(queue.deliveryLimit)"),
             ("share.partition.max.record.locks", "\(queue.recordLocksMax)"),
-            ("errors.deadletterqueue.topic.name", deadLetterTopic),
         ]
+        if let limit = queue.deliveryLimit {
+            settings += [
+                ("share.delivery.count.limit", "\(limit)"),
+                ("errors.deadletterqueue.topic.name", deadLetterTopic),
+            ]
+        }
         let resource = IncrementalAlterConfigsRequest.Resource(
             resourceType: 32,
             resourceName: group.text,

@@ -123,8 +123,11 @@ final class ShareConsumer: SimulationComponent {
             }
             let draw = isFaulty ? random.below(100) : 99
             guard draw >= 4 else { continue }
+            // Without a limit, most deliveries fail, so that records get as far as their slow retries.
+            let (rejects, releases) =
+                options.streams.queue?.deliveryLimit == nil ? (0, 75) : (16, 36)
             let kind: Kind =
-                draw < 6 ? .renew : draw < 16 ? .reject : draw < 36 ? .release : .accept
+                draw < 6 ? .renew : draw < rejects ? .reject : draw < releases ? .release : .accept
             decisions.append((record, record.hasRecord ? kind : .gap))
             if record.hasRecord, let verdict = kind.verdict {
                 ledger[record.partition].sent(verdict, on: record.offset)

@@ -27,7 +27,7 @@ final class ShareLedger: SimulationComponent {
                 checkers.append(
                     ShareChecker(
                         name: name,
-                        deliveryLimit: options.streams.queue?.deliveryLimit ?? 1
+                        deliveryLimit: options.streams.queue?.deliveryLimit ?? .max
                     )
                 )
             }
