@@ -2473,7 +2473,7 @@ components:
         scanned: {type: integer, description: "The records that this page covers, including those that the filter rejected."}
         next_cursor: {type: string}
         tail_cursor: {type: string, description: "With `order=oldest`, reads what follows this page, or the topic's end for `order=newest`."}
-        unavailable_partitions: {type: array, description: Partitions that were skipped because they have no leader., items: {type: integer}}
+        unavailable_partitions: {type: array, description: Partitions that were not read to the end for lack of a leader or because of damaged records., items: {type: integer}}
     GroupSummary:
       type: object
       required: [name, state, protocol]

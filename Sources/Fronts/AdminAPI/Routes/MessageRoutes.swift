@@ -160,7 +160,7 @@ enum MessageRoutes {
             (record, 0)
         }
         guard page.unavailable.isEmpty else {
-            throw APIError(.unavailable, "partition \(partition) has no leader")
+            throw APIError(.unavailable, "partition \(partition) has no leader, or damaged records")
         }
         guard let record = page.items.first, record.offset.number == offset else {
             throw APIError(.notFound, "there is no committed record at offset \(offset)")

@@ -80,7 +80,7 @@ export function recordBrowser(topic, signal) {
         !internal && button("Produce", produce, { icon: "plus", class: "primary" }))),
     boundary(page, () => [
       bind(page, ({ unavailable_partitions: skipped }) => skipped.length > 0 &&
-        notice("warn", `Partitions without a leader are left out: ${skipped.join(", ")}.`)),
+        notice("warn", `Partitions without a leader or with damaged records are incomplete: ${skipped.join(", ")}.`)),
       liveStatus,
       feed.element,
       h("div.card.feed-placeholder", bind(page, emptyFeed)),
