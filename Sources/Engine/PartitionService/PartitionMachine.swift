@@ -40,6 +40,12 @@ final class PartitionMachine: BulkStateMachine {
     /// Whether segment files exist that the manifest no longer names.
     var isSweepDue = false
 
+    /// Whether the next snapshot needs a sweep.
+    ///
+    /// Comparing manifests does not show every replaced file: a compaction can replace one that the same
+    /// save has written, and a failed save reports none.
+    var mayHaveReplacedFiles = false
+
     private unowned let service: PartitionService
     private var isWorthCaching = true
     private var keepsRest = true
@@ -204,7 +210,10 @@ final class PartitionMachine: BulkStateMachine {
 
     /// Switches readers to segments that have become durable.
     func adopt(_ manifest: SegmentManifest, isInSnapshot: Bool) {
-        if isInSnapshot, !manifest.names(allOf: segments) { isSweepDue = true }
+        if !manifest.names(allOf: segments) || manifest.compaction != segments.compaction {
+            mayHaveReplacedFiles = true
+        }
+        if isInSnapshot, exchange(&mayHaveReplacedFiles, with: false) { isSweepDue = true }
         segments = manifest
         origins.forget(before: max(manifest.endOffset ?? .zero, partition.localStartOffset))
         partition.forgetCompacted(before: manifest.compaction.end)

@@ -205,6 +205,7 @@ public final class PartitionService {
 
     public func didFailToSave(_ replica: Replica) {
         guard let machine = table[replica] else { return }
+        machine.mayHaveReplacedFiles = true
         compactions.postpone(machine, of: replica)
         repairs.didEndSave(of: machine, isSaved: false)
     }

@@ -98,6 +98,12 @@ import Testing
         #expect(member.snapshotJobs.isEmpty)
     }
 
+    @Test func aSegmentThatOneSnapshotWritesAndReplacesIsDeleted() throws {
+        _ = runJobs()
+        let files = try FileManager.default.subpathsOfDirectory(atPath: folder.path)
+        #expect(files.count { $0.hasSuffix(".log") } == Self.partitions.count)
+    }
+
     @Test func whoseDiskIsFullGoesOnWithoutAndComesLast() throws {
         guard case .save(let group, let mark, _)? = member.snapshotJobs.popLast() else {
             Issue.record("nothing is compacted")
