@@ -44,6 +44,12 @@ struct TieringPlanner {
     /// Milliseconds since 1970.
     let now: Int64
 
+    /// The most segments that one compaction may cover.
+    var compactedSegmentsMax = RemoteLog.segmentsMax
+
+    /// The end that this leader's last compaction aimed for; it stops earlier if its key map fills up.
+    var compactionTarget = Offset.zero
+
     /// The size at which a new remote segment ends.
     var segmentBytes: Int {
         min(
@@ -79,18 +85,19 @@ struct TieringPlanner {
     /// They have no local copy, so a tombstone among them precedes nothing that is stored elsewhere.
     var segmentsToCompact: ArraySlice<RemoteSegment>? {
         guard let rules = policy.compaction else { return nil }
-        let old = partition.remote.segments.prefix(RemoteLogCommand.replacementsMax).prefix {
+        let old = partition.remote.segments.prefix(compactedSegmentsMax).prefix {
             $0.endOffset <= partition.localStartOffset
                 && (rules.lagMillisecondsMin == 0
                     || $0.retentionTimestamp <= now - rules.lagMillisecondsMin)
         }
-        let dirty = old.drop { $0.endOffset <= partition.remote.compactedEnd }
-        let clean = old[..<dirty.startIndex]
+        let done = partition.remote.compactedEnd
+        let dirty = old.drop { $0.endOffset <= done }
         let hasExpired =
-            clean.last?.endOffset == partition.remote.compactedEnd
+            old.first?.baseOffset ?? done < done
             && partition.hasExpiredRemoteTombstones(after: rules.tombstoneMilliseconds)
-        let expired = hasExpired ? clean : nil
+        let expired = hasExpired ? old.covering(end: done) : nil
         guard let first = dirty.first else { return expired }
+        if done < compactionTarget { return old.covering(end: compactionTarget) ?? old }
         let dirtyBytes = dirty.reduce(0) { $0 + $1.byteCount }
         let bytes = old.reduce(0) { $0 + $1.byteCount }
         let isOverdue = first.retentionTimestamp < now - rules.lagMillisecondsMax
@@ -111,4 +118,11 @@ struct TieringPlanner {
         }
         return best.map { segments[($0.last + 1 - count)...$0.last] }
     }
+}
+
+extension ArraySlice<RemoteSegment> {
+    /// The shortest prefix that ends at or after `end`; nil if there is none.
+    ///
+    /// A compaction's end can lie inside a segment, or in the gap that compacted records left before one.
+    func covering(end: Offset) -> Self? { firstIndex { $0.endOffset >= end }.map { self[...$0] } }
 }

@@ -31,6 +31,9 @@ public final class TieringService {
         /// Uploads and rewrites alternate, so that neither starves the other.
         var prefersRewrite = false
 
+        /// See `TieringPlanner.compactionTarget`.
+        var compactionTarget = Offset.zero
+
         /// Less than a segment is uploaded once per check, or steady writes would make tiny objects.
         var mayUploadRest = true
         var backlog = Backlog()
@@ -229,13 +232,19 @@ public final class TieringService {
             return true
         case .copy:
             guard probe.isShared else { return false }
-            let planner = TieringPlanner(
+            var planner = TieringPlanner(
                 partition: partition,
                 policy: policy,
                 backlog: state.backlog,
                 settings: context.settings,
-                now: context.wallTime
+                now: context.wallTime,
+                compactionTarget: state.compactionTarget
             )
+            if context.shard.metadata?.level(amongPeers: context.shard.peers) ?? .first
+                < .safeDefaults
+            {
+                planner.compactedSegmentsMax = RemoteLogCommand.olderReplacementsMax
+            }
             return startCopying(planner, in: scope, state, then: done)
         }
     }
@@ -351,6 +360,7 @@ public final class TieringService {
         guard let segments = compacted ?? planner.segmentsToMerge else {
             return startEncryption(planner.partition, planner.policy, in: scope, state, then: done)
         }
+        state.compactionTarget = compacted?.last?.endOffset ?? .zero
         let job = RewriteJob(
             scope,
             segments,

@@ -3,8 +3,10 @@ public import MartletModel
 
 /// A change of a partition's ``RemoteLog``, which its leader proposes.
 public enum RemoteLogCommand: Sendable, Equatable {
-    /// The most segments in one `replace`, which keeps the command below half a megabyte.
-    public static let replacementsMax = 4_096
+    /// The most segments in a `replace` that nodes below `FeatureLevel.safeDefaults` can decode.
+    ///
+    /// From that level on it may replace a whole list, which takes up to 9 MB.
+    public static let olderReplacementsMax = 4_096
 
     /// Ends every generation up to this one, so that their unfinished uploads become garbage.
     case fence(generation: UInt64)
@@ -82,7 +84,7 @@ public enum RemoteLogCommand: Sendable, Equatable {
                 tombstonesEnd: Offset(try reader.integer())
             )
             var segments: [RemoteSegment] = []
-            while !reader.isAtEnd, segments.count < Self.replacementsMax {
+            while !reader.isAtEnd, segments.count < RemoteLog.segmentsMax {
                 segments.append(try RemoteSegment(&reader))
             }
             self = .replace(

@@ -58,7 +58,7 @@ final class RewriteJob {
     private func learn(_ segments: ArraySlice<RemoteSegment>, with compactor: RemoteCompactor) {
         let end = compactor.compaction.end
         guard let segment = segments.first, segment.baseOffset < end else {
-            old = old.prefix { $0.baseOffset < end }
+            old = old.covering(end: end) ?? old
             return copy(old)
         }
         forEachBlock(of: segment) { [self] block, index, next in

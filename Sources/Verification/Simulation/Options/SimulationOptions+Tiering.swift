@@ -50,6 +50,7 @@ extension SimulationOptions {
         settings.partBytes = random.pick([1, 4]) * settings.blockBytes
         settings.segmentBytes = 500...random.pick([2_000, 50_000])
         settings.unmergedSegmentsMax = random.pick([8, settings.unmergedSegmentsMax])
+        settings.compactedKeysMax = random.pick([1, 3, settings.compactedKeysMax])
         settings.probeNanoseconds = TieringCheck.probeNanoseconds
         settings.sweepNanoseconds = 500_000_000...3_000_000_000
         return settings
