@@ -3,11 +3,13 @@
 import pytest
 from confluent_kafka import KafkaException
 
-from harness import create_topic, find_paths, produce, wait_until
+from harness import consume, create_topic, find_paths, produce, wait_until
 from harness.tiering import TIERED, local_start
 from test_tiered_storage import KAFKA_STORAGE_ERROR, VALUES, fetch, values
 
 pytestmark = pytest.mark.faults
+
+NO_LOCAL_LIMIT = ("local.retention.ms=-2", "local.retention.bytes=-2")
 
 
 def create_tiered(cluster, name, **config):
@@ -69,10 +71,32 @@ def test_a_pinned_topic_needs_a_store_in_its_region(make_cluster):
     pinned = TIERED | {"placement.regions": "eu"}
     with pytest.raises(KafkaException, match=r"remote\.storage\.region"):
         create_topic(cluster, "pinned", config=pinned)
+    for pin in ("topic set anywhere --regions eu", "tenant update default --regions eu"):
+        assert "remote.storage.region" in cluster.cli(*pin.split(), check=False).stderr
+    cluster.cli(
+        "topic", "set", "anywhere", "--regions", "eu", "remote.log.copy.disable=true", *NO_LOCAL_LIMIT
+    )
+    resumed = cluster.cli("topic", "set", "anywhere", "remote.log.copy.disable=false", check=False)
+    assert "remote.storage.region" in resumed.stderr
     cluster.cli("cluster", "config", "set", "remote.storage.region=eu")
     create_tiered(cluster, "pinned", **pinned)
     produce(cluster, "pinned", [b"precious"])
     wait_until(lambda: local_start(cluster, "pinned") == 1, "the upload")
+
+
+@pytest.mark.long
+def test_compaction_passes_the_key_limit(make_cluster):
+    cluster, count, step = make_cluster(1), 1_100_000, 50_000
+    compacted = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}
+    create_tiered(cluster, "state", **compacted, **{"delete.retention.ms": "0"})
+    cluster.cli("cluster", "config", "set", "log.cleaner.enable=false")
+    for value in (b"old", None):
+        for start in range(0, count, step):
+            produce(cluster, "state", [(b"%d" % key, value) for key in range(start, start + step)])
+    produce(cluster, "state", [(b"last", b"kept")])
+    wait_until(lambda: local_start(cluster, "state") == 2 * count + 1, "the upload", 300)
+    cluster.cli("cluster", "config", "unset", "log.cleaner.enable")
+    wait_until(lambda: len(consume(cluster, "state")) == 1, "the deleted keys to go", 600, interval=20)
 
 
 def test_a_new_node_copies_only_the_tail_and_then_serves_everything(make_cluster, tmp_path):

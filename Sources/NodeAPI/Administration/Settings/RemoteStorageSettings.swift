@@ -9,6 +9,9 @@ public struct RemoteStorageSettings: Sendable, Equatable {
     /// The value of a local limit that stands for the topic's total limit.
     static let inherited: Int64 = -2
 
+    /// The inherited local limit of a compacted topic without `retention.ms`: 7 days.
+    static let compactedLocalMilliseconds: Int64 = 604_800_000
+
     public var isEnabled = false
     var isCopyDisabled = false
     var deletesOnDisable = false
@@ -29,11 +32,18 @@ extension TopicSettings {
         } else if remote.deletesOnDisable {
             policy.mode = .discard
         }
-        policy.localMilliseconds = limit(remote.localMilliseconds, retentionMilliseconds)
+        policy.localMilliseconds = limit(remote.localMilliseconds, inheritedLocalMilliseconds)
         policy.localBytes = limit(remote.localBytes, retentionBytes).map { Int(clamping: $0) }
         policy.roll = rollPolicy
         policy.compaction = isCompacted ? compaction : nil
         return policy
+    }
+
+    /// Uploads are compacted only once they have left the disks, so a compacted topic always has a limit.
+    private var inheritedLocalMilliseconds: Int64? {
+        guard isCompacted else { return retentionMilliseconds }
+        let age = retentionMilliseconds ?? RemoteStorageSettings.compactedLocalMilliseconds
+        return min(age, compaction.lagMillisecondsMax)
     }
 
     /// What is wrong with the local limits of a tiered topic, by Kafka's rules.
@@ -74,7 +84,8 @@ extension TopicSettingDefinition {
             defaultValue: "-2",
             documentation:
                 "The age after which uploaded records leave the disks; -2 is retention.ms, and -1 "
-                + "is no limit.",
+                + "is no limit. In a compacted topic, -2 is at most max.compaction.lag.ms, and 7 "
+                + "days if retention.ms is -1.",
             rule: number(-2...Int64.max),
             apply: { $1.remote.localMilliseconds = Int64($0) ?? RemoteStorageSettings.inherited }
         ),
@@ -124,6 +135,14 @@ extension ClusterSettings {
     public func isStore(within regions: [String]) -> Bool {
         regions.isEmpty || regions.contains(storedValue(of: .remoteRegion) ?? "")
     }
+
+    fileprivate func storeProblem(_ topic: String, in regions: [String]) -> String? {
+        guard !isStore(within: regions) else { return nil }
+        return "the tiered topic \(TenantName.localName(of: topic)) must stay in "
+            + "\(regions.joined(separator: ", ")): if the object store is there, say so with the "
+            + "cluster setting \(ClusterSetting.remoteRegion.name); or leave earlier uploads where "
+            + "they are with remote.log.copy.disable=true"
+    }
 }
 
 extension TopicSettingValidator {
@@ -142,7 +161,15 @@ extension TopicSettingValidator {
             let isKnown =
                 old.remote.isEnabled && old.localRetentionProblem == new.localRetentionProblem
             problem = isKnown || isRestore ? nil : new.localRetentionProblem
-            if !old.remote.isEnabled { problem = problem ?? obstacle(to: name, with: settings) }
+            let regions = regions(of: name, with: settings)
+            if !old.remote.isEnabled {
+                problem =
+                    problem ?? obstacle(to: name) ?? clusterSettings.storeProblem(name, in: regions)
+            } else if !new.remote.isCopyDisabled,
+                old.remote.isCopyDisabled || Set(regions) != Set(former?.policy.regions ?? [])
+            {
+                problem = problem ?? clusterSettings.storeProblem(name, in: regions)
+            }
         } else if old.remote.isEnabled, !new.remote.deletesOnDisable {
             problem =
                 "turning remote.storage.enable off deletes the records that are only in the object "
@@ -153,7 +180,7 @@ extension TopicSettingValidator {
     }
 
     /// Why tiering cannot be turned on for a topic.
-    private func obstacle(to name: String, with settings: [TopicSetting]) -> String? {
+    private func obstacle(to name: String) -> String? {
         guard let store = context.topics?.tiering else {
             return "tiered storage is not available: this node has no object store"
         }
@@ -164,16 +191,27 @@ extension TopicSettingValidator {
             return "tiered storage needs an object store that all nodes share: start them with "
                 + "the same --object-store"
         }
-        guard !SystemTopic.isReserved(name) else { return "a system topic cannot be tiered" }
+        return SystemTopic.isReserved(name) ? "a system topic cannot be tiered" : nil
+    }
+
+    private func regions(of name: String, with settings: [TopicSetting]) -> [String] {
         let pinned = settings.last { $0.name == PlacementPolicy.regionsSetting }?.value ?? ""
-        let regions =
-            pinned.isEmpty
+        return pinned.isEmpty
             ? image.tenancy.owner(of: name)?.regions ?? []
             : pinned.split(separator: ",").map(String.init)
-        guard clusterSettings.isStore(within: regions) else {
-            return "the topic must stay in \(regions.joined(separator: ", ")): if the object store "
-                + "is there, say so with the cluster setting \(ClusterSetting.remoteRegion.name)"
+    }
+}
+
+extension OperationContext {
+    /// Throws if pinning a tenant to `regions` would leave the uploads of one of its topics outside them.
+    func requireStore(within regions: [String], for tenant: TenantRecord) throws {
+        guard regions != tenant.regions else { return }
+        for topic in image.topics(of: tenant) {
+            let settings = TopicSettings(topic.settings, defaults: clusterSettings.topicDefaults)
+            guard settings.tieringPolicy.mode == .copy,
+                let problem = clusterSettings.storeProblem(topic.name, in: regions)
+            else { continue }
+            throw AdminError(.invalidConfig, problem)
         }
-        return nil
     }
 }
