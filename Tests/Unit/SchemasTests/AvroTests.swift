@@ -100,6 +100,20 @@ struct AvroTests {
     }
 
     @Test(arguments: [
+        ("bytes", "'decimal','precision':4,'scale':2", "'decimal','precision':9,'scale':2", true),
+        ("bytes", "'decimal','precision':4,'scale':2", "'decimal','precision':4,'scale':3", false),
+        ("long", "'timestamp-millis'", "'timestamp-micros'", false),
+        ("long", "'timestamp-millis'", "'local-timestamp-millis'", false),
+        ("long", "'unknown'", "'timestamp-millis'", true),
+    ])
+    func valuesKeepTheirMeaning(_ type: String, _ old: String, _ new: String, _ isKept: Bool) throws
+    {
+        let schemas = [old, new].map { text("{'type':'\(type)','logicalType':\($0)}") }
+        let found = try conflicts(.avro, writer: schemas[0], reader: schemas[1])
+        #expect(found == (isKept ? [] : ["LOGICAL_TYPE_MISMATCH"]))
+    }
+
+    @Test(arguments: [
         ("'long'", "ffffffffffffffffff01", "-9223372036854775808"),
         ("'float'", "cdcccc3d", "0.1"), ("'double'", "000000000000f0ff", "'-Infinity'"),
         ("{'type':'array','items':'int'}", "03 04 02 04 02 06 00", "[1,2,3]"),

@@ -1,4 +1,6 @@
 /// Avro's schema resolution rules, with the verdicts of Apache Avro's `SchemaCompatibility`.
+///
+/// That ignores logical types, although another decimal scale or time unit changes what old values mean.
 struct AvroCompatibility: CompatibilityRules {
     private typealias Node = AvroSchema.Node
 
@@ -22,6 +24,7 @@ struct AvroCompatibility: CompatibilityRules {
                 )
             }
         }
+        compareLogicalTypes(read, written, in: &comparison)
         switch (read.kind, written.kind) {
         case (.union(let branches), .union(let writtenBranches)):
             for (index, branch) in writtenBranches.enumerated() {
@@ -67,6 +70,18 @@ struct AvroCompatibility: CompatibilityRules {
                     + "\(written.label.quoted) of \(writerName)"
             )
         }
+    }
+
+    private func compareLogicalTypes(_ read: Node, _ written: Node, in comparison: inout Comparison)
+    {
+        guard let type = read.logicalType, type != written.logicalType ?? type else { return }
+        let (readerName, writerName) = (comparison.reader, comparison.writer)
+        comparison.fail(
+            "LOGICAL_TYPE_MISMATCH",
+            at: "/logicalType",
+            "\(readerName) has another logical type, unit or decimal scale than "
+                + "\(writerName), so it would misread the values: add a new field instead"
+        )
     }
 
     private func namesMatch(_ read: Node, _ written: Node) -> Bool {

@@ -2,7 +2,7 @@ internal import MartletBytes
 internal import MartletJSON
 
 /// A logical type of the Avro 1.12 specification, and its representation in JSON.
-enum AvroLogicalType {
+enum AvroLogicalType: Equatable {
     case decimal(scale: Int32)
     case bigDecimal
     case uuid
