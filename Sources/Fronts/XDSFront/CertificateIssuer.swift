@@ -16,6 +16,9 @@ internal import MartletXDSProtocol
 public struct CertificateIssuer: Sendable {
     /// Holds the PEM certificates that peers trust, and the key of the one that signs.
     private static let authorityKey: ByteSlice = "xds/ca"
+
+    /// No tenant can have this name, so a node that trusts the same CA does not take a service for a user.
+    private static let commonName = "Martlet mesh/service"
     private static let defaultLifetimeMilliseconds = 3_600_000
 
     public let metrics = XDSMetrics()
@@ -47,7 +50,7 @@ public struct CertificateIssuer: Sendable {
         }
         let (id, now) = (TrustDomain(tenant: caller.tenantName).id(of: service), Date())
         let issued = try authority.issue(
-            commonName: service,
+            commonName: Self.commonName,
             for: .workload(uri: id),
             seconds: Double(lifetimeMilliseconds) / 1_000,
             now: now

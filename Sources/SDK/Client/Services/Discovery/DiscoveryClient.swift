@@ -145,7 +145,8 @@ public struct DiscoveryClient: Sendable {
     /// - Parameters:
     ///   - policy: The whole policy.
     ///   - service: The service's name.
-    ///   - revision: The `policyRevision` that the service must still have; nil replaces any policy.
+    ///   - revision: The `policyRevision` that the service must still have. Nil replaces any policy,
+    ///     but does not turn mutual TLS off.
     /// - Returns: The new policy's revision.
     /// - Throws: ``MartletError``, with the code `invalidArgument` if the policy is invalid, or
     ///   `conflict` if the service has another revision.
