@@ -131,9 +131,10 @@ def test_command_line(cluster, admin):
     assert describe(admin, ResourceType.BROKER, str(min(cluster.brokers())))["log.retention.ms"].value == "-1"
     assert "source: cluster" in config(cluster, "get", "log.retention.ms", "-o", "yaml").stdout
     assert ["log.retention.ms", "-1", "cluster"] in map(str.split, config(cluster, "list").stdout.split("\n"))
-    shadowed = config(cluster, "set", "log.retention.hours=1")
-    assert "log.retention.hours has no effect while log.retention.ms is set" in shadowed.stderr
-    config(cluster, "unset", "log.retention.hours", "log.retention.ms")
+    shadowed = config(cluster, "set", "log.retention.hours=1", check=False)
+    assert "log.retention.ms is set and takes precedence" in shadowed.stderr
+    assert stored(cluster) == {"log.retention.ms": "-1"}
+    config(cluster, "unset", "log.retention.ms")
     assert config(cluster, "get", "log.retention.ms").stdout == "604800000\n"
 
 

@@ -125,6 +125,8 @@ import Testing
         #expect(broker.shard.copyBytesPerSecond == 1_000_000)
         #expect(try alter(.topic, "a", lists.map { ($0, 0, "0:1,0:2") }) == KafkaErrorCode.none)
         #expect(try described("a")[lists[0]]?.value == "0:1,0:2")
+        #expect(try alter(.broker, "1", [(rates[1], 0, "1000000")]) == KafkaErrorCode.none)
+        #expect(try alter(.broker, "1", [(rates[1], 0, "999999")]) == .invalidConfig)
         #expect(try alter(.broker, "1", rates.map { ($0, 1, nil) }) == KafkaErrorCode.none)
         #expect(broker.shard.copyBytesPerSecond == 64 << 20)
         #expect(try alter(.topic, "a", lists.map { ($0, 1, nil) }) == KafkaErrorCode.none)

@@ -55,15 +55,22 @@ struct BrokerConfigs: RequestHandler {
         var entry = ConfigEntry(
             BrokerThrottle.leaders.rawValue,
             .long,
-            "\(rate ?? UInt64(shard.copyBytesPerSecond))",
+            "\(sendRate(of: node))",
             rate == nil ? .byDefault : own ? .broker : .cluster
         )
         entry.documentation = "The bytes per second at which a node sends copies of replicas."
         return entry
     }
 
+    private func sendRate(of node: NodeID) -> UInt64 {
+        shard.metadata?.throttle(of: node) ?? UInt64(shard.copyBytesPerSecond)
+    }
+
     /// The control record for an alteration of a broker resource, or nil if nothing is stored.
-    func record(for alteration: ConfigAlteration) throws(AdminError) -> ClusterRecord? {
+    func record(
+        for alteration: ConfigAlteration,
+        isRestore: Bool
+    ) throws(AdminError) -> ClusterRecord? {
         let broker = alteration.resource.name
         let node =
             broker.isEmpty
@@ -76,16 +83,27 @@ struct BrokerConfigs: RequestHandler {
             change.throttle = CopyThrottle(node: node, bytesPerSecond: nil)
             if broker.isEmpty { change.removed = clusterSettings.stored.replaceableNames }
         }
+        var followerRate: UInt64?
         for (name, operation) in try alteration.operations() {
             if let throttle = BrokerThrottle(rawValue: name) {
                 let rate = try throttle.rate(after: operation)
-                guard throttle == .leaders else { continue }
-                change.throttle = CopyThrottle(node: node, bytesPerSecond: rate)
+                switch throttle {
+                case .leaders: change.throttle = CopyThrottle(node: node, bytesPerSecond: rate)
+                case .followers: followerRate = rate
+                case .directories: break
+                }
             } else if broker.isEmpty, let setting = ClusterSetting.named(name) {
                 try clusterSettings.add(operation, on: setting, to: &change)
             } else {
                 throw rejection(ofBrokerSetting: name)
             }
+        }
+        if let followerRate, followerRate < change.throttle?.bytesPerSecond ?? sendRate(of: node) {
+            throw AdminError.invalid(
+                BrokerThrottle.followers.rawValue,
+                "\(followerRate)",
+                "only senders are throttled: set \(BrokerThrottle.leaders.rawValue) to at most this rate"
+            )
         }
         // A throttle alone keeps its own record, which nodes below feature level 6 can apply.
         guard !change.settings.isEmpty || !change.removed.isEmpty else {
@@ -95,6 +113,7 @@ struct BrokerConfigs: RequestHandler {
         if let level = shard.metadata?.level, level < needed ?? .lifecycle {
             throw AdminError.olderNodes
         }
+        if !isRestore { try clusterSettings.requireEffect(of: change) }
         try clusterSettings.validate(change, voters: voterCount)
         return .clusterConfigured(change)
     }
@@ -117,7 +136,8 @@ struct BrokerConfigs: RequestHandler {
 
 /// The broker settings that Kafka's reassignment tool sets, and deletes when it is done.
 ///
-/// Replication is throttled at the sender. The other two are accepted for the tool's sake and have no effect.
+/// Replication is throttled at the sender, so a follower's rate must not be lower. Nothing moves between
+/// directories, which keeps any limit on that.
 enum BrokerThrottle: String {
     case leaders = "leader.replication.throttled.rate"
     case followers = "follower.replication.throttled.rate"

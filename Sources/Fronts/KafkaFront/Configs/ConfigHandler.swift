@@ -224,7 +224,10 @@ struct ConfigHandler: RequestHandler {
                 throw AdminError.denied(.alterConfigs, .cluster)
             }
             guard type == .broker else { throw Self.unsupportedResource }
-            return Plan(committing: try BrokerConfigs(context: context).record(for: alteration))
+            let (configs, isRestore) = (
+                BrokerConfigs(context: context), call.scope.identity.has(.restore)
+            )
+            return Plan(committing: try configs.record(for: alteration, isRestore: isRestore))
         case nil: throw Self.unsupportedResource
         }
     }

@@ -11,6 +11,9 @@ enum GroupSettingEffect: Sendable {
 
     /// These settings need `FeatureLevel.services`.
     case share(@Sendable (String, inout ShareGroupSettings) -> Void)
+
+    /// Martlet always behaves as the values that pass `inherentRule` ask.
+    case inherent
 }
 
 /// A setting of a GROUP config resource.
@@ -48,12 +51,19 @@ extension GroupSetting {
         "The minimum time between two computations of the assignment.",
         .consumer { $1.assignmentInterval = $0 }
     )
-    static let assignorOffload = GroupSetting(
-        boolean: "consumer.assignor.offload.enable",
-        false,
-        "Has no effect: the coordinator computes assignments itself.",
-        .consumer { _, _ in }
-    )
+    static let assignorOffload = {
+        var setting = GroupSetting(
+            boolean: "consumer.assignor.offload.enable",
+            false,
+            "Only false: the coordinator computes assignments itself.",
+            .inherent
+        )
+        setting.inherentRule = {
+            $0 == "false"
+                ? nil : "the coordinator computes assignments itself: remove this setting"
+        }
+        return setting
+    }()
     private static let heartbeatInterval = GroupSetting(
         number: "consumer.heartbeat.interval.ms",
         "How often members send heartbeats.",
@@ -134,6 +144,7 @@ extension GroupSetting {
         let isRestore = authorizer.call.scope.identity.has(.restore) && level >= .isolation
         var config = GroupConfig(group: group, settings: [])
         var removed = alteration.replacesAll ? all.map(\.name) : []
+        let current = authorizer.context.shard.metadata?.settings(ofGroup: group) ?? []
         for (name, operation) in try alteration.operations() {
             guard let setting = named(name) else {
                 let known = all.map(\.name).joined(separator: ", ")
@@ -142,12 +153,13 @@ extension GroupSetting {
             if let value = try operation.scalarValue(of: name) {
                 let isKept = isRestore && setting.kind == .int && setting.rule(value) == nil
                 let text = isKept ? value : try setting.canonical(value, in: cluster)
+                let stored = current.first { $0.name == name }?.value
+                if !isRestore { try setting.requireEffect(of: text, current: stored) }
                 config.settings.append(TopicSetting(name: name, value: text))
             } else {
                 removed.append(name)
             }
         }
-        let current = authorizer.context.shard.metadata?.settings(ofGroup: group) ?? []
         let overrides = current.filter { !removed.contains($0.name) } + config.settings
         if !isRestore { try cluster.validateHeartbeats(overrides: overrides) }
         try authorize(shareSettings: config.settings, authorizer)

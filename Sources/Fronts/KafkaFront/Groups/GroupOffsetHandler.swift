@@ -16,6 +16,13 @@ struct GroupOffsetHandler: CoordinatorHandler {
         let known = request.topics.map {
             authorizer(call).topic($0.name, $0.topicID, byID: call.version >= 10, for: .read)
         }
+        // Versions 2 to 4 can ask for a retention, but all offsets expire by the cluster's.
+        guard request.retentionTimeMs <= clusterSettings[.offsetsRetention] * 60_000 else {
+            let response = OffsetCommitResponse(request, known, call.version) { _ in
+                .policyViolation
+            }
+            return reply(response, to: call)
+        }
         var commits: [OffsetCommit] = []
         for (topic, lookup) in zip(request.topics, known) {
             guard let entry = lookup.entry else { continue }

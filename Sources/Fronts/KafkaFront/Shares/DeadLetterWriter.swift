@@ -52,7 +52,7 @@ final class DeadLetterWriter: RequestHandler {
         }
         let payer = Identity(tenant: tenant.id, user: nil)
         guard let topic = allTopics[ByteSlice(source.tenantPrefix.array + name.array)],
-            !topic.settings.isCompacted, topic.settings.importSource == nil,
+            topic.settings.takesDeadLetters,
             let target = topic.groupID(of: Int32(index % max(1, topic.topic.partitions.count))),
             !context.quotas.isStorageExceeded(for: payer)
         else { return finish(isWritten: false) }

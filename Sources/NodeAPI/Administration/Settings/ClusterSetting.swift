@@ -167,5 +167,6 @@ extension ClusterSetting {
             sets: TopicDefault(name: topic.name),
             rule: topic.name == "retention.ms" ? Self.retention : topic.rule
         )
+        inherentRule = topic.inherentRule
     }
 }

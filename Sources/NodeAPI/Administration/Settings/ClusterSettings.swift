@@ -96,6 +96,25 @@ public struct ClusterSettings {
         }
     }
 
+    /// Throws INVALID_CONFIG if a new value would be ignored.
+    ///
+    /// A duration in a finer unit takes precedence, so the change must set or remove a stored one too.
+    public func requireEffect(of change: ClusterConfigChange) throws(AdminError) {
+        let named = change.settings.map(\.name) + change.removed
+        for new in change.settings {
+            guard let setting = ClusterSetting.named(new.name),
+                new.value != storedValue(of: setting)
+            else { continue }
+            try setting.requireEffect(of: new.value, current: nil)
+            let synonyms = setting.effect.map { ClusterSetting.defaults(of: $0.name) } ?? []
+            for finer in synonyms.prefix(while: { $0.name != new.name })
+            where storedValue(of: finer) != nil && !named.contains(finer.name) {
+                let reason = "\(finer.name) is set and takes precedence: change or unset that"
+                throw AdminError.invalid(new.name, new.value, reason)
+            }
+        }
+    }
+
     /// Checks the rules that depend on the cluster or on several settings.
     public func validate(_ change: ClusterConfigChange, voters: Int) throws(AdminError) {
         let result = ClusterSettings(change.applied(to: stored))

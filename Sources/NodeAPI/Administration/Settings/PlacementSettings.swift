@@ -13,7 +13,8 @@ extension TopicSettingDefinition {
             rule: { text in
                 text == PlacementPolicy.automaticReplicas
                     ? nil : number(1...Int64(Controller.nodesMax))(text).map { $0 + ", or auto" }
-            }
+            },
+            effect: .placement
         ),
         TopicSettingDefinition(
             name: PlacementPolicy.regionsSetting,
@@ -24,7 +25,8 @@ extension TopicSettingDefinition {
                 let names = text.split(separator: ",", omittingEmptySubsequences: false)
                 return text.isEmpty || names.allSatisfy(RegionName.isValid)
                     ? nil : "expected a list of region names, each \(RegionName.rule)"
-            }
+            },
+            effect: .placement
         ),
         TopicSettingDefinition(
             name: PlacementPolicy.leaderRegionSetting,
@@ -33,7 +35,8 @@ extension TopicSettingDefinition {
             documentation: "The region that leads the partitions whenever it has a live replica.",
             rule: {
                 $0.isEmpty || RegionName.isValid($0) ? nil : "expected \(RegionName.rule)"
-            }
+            },
+            effect: .placement
         ),
     ]
 

@@ -19,6 +19,11 @@ public struct SettingDefinition<Effect: Sendable>: Sendable {
     public let effect: Effect
     var bytesMax = AdminLimits.settingBytesMax
 
+    /// Set if there is nothing to apply; it then rejects the valid values whose promise is not kept anyway.
+    ///
+    /// Earlier releases stored such values, so `rule` still admits them.
+    public var inherentRule: Rule?
+
     public init(
         name: String,
         kind: SettingKind,
@@ -48,6 +53,14 @@ public struct SettingDefinition<Effect: Sendable>: Sendable {
             throw AdminError.invalid(name, value, reason + SettingUnit.hint(for: value, of: name))
         }
         return TopicSetting(name: name, value: value)
+    }
+
+    /// Throws INVALID_CONFIG if a valid value would be ignored.
+    ///
+    /// The `current` value passes, because tools write back what they have read.
+    public func requireEffect(of value: String, current: String?) throws(AdminError) {
+        guard value != current, let reason = inherentRule?(value) else { return }
+        throw AdminError.invalid(name, value, reason)
     }
 
     /// Describes the effective value; `synonyms` are in order of precedence.

@@ -1,6 +1,7 @@
 internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletSessions
 internal import MartletStreams
 
 /// Checks the topic settings in a request.
@@ -41,6 +42,23 @@ struct TopicSettingValidator {
             )
         }
         return .success(TopicSetting(name: AcceptedLoss.setting, value: value ?? ""))
+    }
+
+    /// Throws if a valid setting would be ignored; `former` is nil for a new topic.
+    ///
+    /// A restore, and a creation for an import, keep what an earlier release has stored.
+    func requireEffect(of settings: [TopicSetting], was former: TopicRecord? = nil) throws {
+        let source = settings.last { $0.name == TopicSettingDefinition.importSource.name }
+        let isImport = former == nil && source?.value.isEmpty == false
+        guard !isImport, !context.authority.identity.has(.restore) else { return }
+        for setting in settings {
+            guard let definition = TopicSettingDefinition.named(setting.name) else { continue }
+            let current = clusterSettings.describe(
+                definition,
+                override: former?.setting(setting.name)
+            )
+            try definition.requireEffect(of: setting.value, current: current.value)
+        }
     }
 
     /// Checks what depends on more than one value; `kept` are the topic's settings that are not removed.

@@ -44,8 +44,22 @@ public struct TopicSettings: Sendable, Equatable {
     /// The settings of schema ID validation.
     public var schemas = SchemaValidationSettings()
 
-    /// When producers are answered.
-    public var durability = Durability.synced
+    /// When producers are answered; a limit on unsynced records overrides `durability=replicated`.
+    public var durability: Durability {
+        flushLimits.messages < .max || flushLimits.milliseconds < .max ? .synced : wantedDurability
+    }
+
+    fileprivate var wantedDurability = Durability.synced
+    fileprivate var flushLimits = FlushLimits()
+
+    fileprivate struct FlushLimits: Equatable {
+        var messages = Int64.max
+        var milliseconds = Int64.max
+    }
+
+    /// Whether share groups may write dead letters to the topic.
+    public var takesDeadLetters: Bool { allowsDeadLetters && !isCompacted && importSource == nil }
+    fileprivate var allowsDeadLetters = true
 
     /// `min.insync.replicas`, at least 1.
     ///
@@ -77,22 +91,25 @@ public struct TopicSettings: Sendable, Equatable {
 
     public init(_ settings: [TopicSetting], defaults: TopicSettings) {
         self = defaults
-        // Applied first, so that the two newer settings override it.
-        let difference = settings.last { $0.name == Self.timestampDifference }
-        if let limit = difference.flatMap({ Int64($0.value) }) {
-            timestampBeforeMax = limit
-            timestampAfterMax = limit
-        }
-        for setting in settings {
-            guard let definition = TopicSettingDefinition.named(setting.name) else { continue }
-            definition.effect.apply(setting.value, &self)
+        // The two settings that replaced the timestamp difference override it.
+        let isFirst: (TopicSetting) -> Bool = { $0.name == Self.timestampDifference }
+        for setting in settings.filter(isFirst) + settings.filter({ !isFirst($0) }) {
+            guard case .applied(let apply) = TopicSettingDefinition.named(setting.name)?.effect
+            else { continue }
+            apply(setting.value, &self)
         }
     }
 }
 
-/// How a valid value changes a topic's settings.
-public struct TopicSettingEffect: Sendable {
-    let apply: @Sendable (String, inout TopicSettings) -> Void
+/// What a valid value of a topic setting does; no case stands for one that is ignored.
+public enum TopicSettingEffect: Sendable {
+    case applied(@Sendable (String, inout TopicSettings) -> Void)
+
+    /// The controller reads it into a `PlacementPolicy`.
+    case placement
+
+    /// Martlet always behaves as the values that pass `inherentRule` ask.
+    case inherent
 }
 
 public typealias TopicSettingDefinition = SettingDefinition<TopicSettingEffect>
@@ -104,7 +121,7 @@ extension TopicSettingDefinition {
         defaultValue: String,
         documentation: String,
         rule: @escaping Rule,
-        apply: @escaping @Sendable (String, inout TopicSettings) -> Void = { _, _ in }
+        apply: @escaping @Sendable (String, inout TopicSettings) -> Void
     ) {
         self.init(
             name: name,
@@ -112,7 +129,7 @@ extension TopicSettingDefinition {
             defaultValue: defaultValue,
             documentation: documentation,
             rule: rule,
-            effect: Effect(apply: apply)
+            effect: .applied(apply)
         )
     }
 
@@ -120,8 +137,8 @@ extension TopicSettingDefinition {
 
     /// Sorted by name.
     public static let all: [TopicSettingDefinition] =
-        (effective + [importSource] + ofCompression + ofPlacement + ofRemoteStorage + withoutEffect
-        + ofSchemaValidation)
+        (effective + [importSource] + ofFlushing + ofCompression + ofPlacement + ofRemoteStorage
+        + inherent + ofSchemaValidation)
         .sorted { $0.name < $1.name }
 
     private static let effective: [TopicSettingDefinition] = [
@@ -159,7 +176,15 @@ extension TopicSettingDefinition {
                 "When records are acknowledged: 'synced' once a majority has them on "
                 + "disk, 'replicated' once a majority has them in memory.",
             rule: oneOf("synced", "replicated"),
-            apply: { $1.durability = $0 == "replicated" ? .replicated : .synced }
+            apply: { $1.wantedDurability = $0 == "replicated" ? .replicated : .synced }
+        ),
+        TopicSettingDefinition(
+            name: "errors.deadletterqueue.group.enable",
+            kind: .boolean,
+            defaultValue: "true",
+            documentation: "Whether queues may write their dead letters to the topic.",
+            rule: oneOf("false", "true"),
+            apply: { $1.allowsDeadLetters = $0 == "true" }
         ),
         TopicSettingDefinition(
             name: "max.compaction.lag.ms",
@@ -203,7 +228,11 @@ extension TopicSettingDefinition {
             documentation:
                 "Deprecated. If set, the default for message.timestamp.before.max.ms and "
                 + "message.timestamp.after.max.ms.",
-            rule: number(0...Int64.max)
+            rule: number(0...Int64.max),
+            apply: { text, settings in
+                guard let limit = Int64(text) else { return }
+                (settings.timestampBeforeMax, settings.timestampAfterMax) = (limit, limit)
+            }
         ),
         TopicSettingDefinition(
             name: "message.timestamp.type",
@@ -281,6 +310,27 @@ extension TopicSettingDefinition {
             apply: { $1.segment.milliseconds = Int64($0) ?? $1.segment.milliseconds }
         ),
     ]
+
+    private static let ofFlushing = [
+        flushLimit("flush.messages") { $1.flushLimits.messages = Int64($0) ?? .max },
+        flushLimit("flush.ms") { $1.flushLimits.milliseconds = Int64($0) ?? .max },
+    ]
+
+    private static func flushLimit(
+        _ name: String,
+        apply: @escaping @Sendable (String, inout TopicSettings) -> Void
+    ) -> TopicSettingDefinition {
+        TopicSettingDefinition(
+            name: name,
+            kind: .long,
+            defaultValue: "9223372036854775807",
+            documentation:
+                "With any limit, records are synced before they are acknowledged, even with "
+                + "durability=replicated.",
+            rule: number(0...Int64.max),
+            apply: apply
+        )
+    }
 
     private static let codecs: [String: CompressionCodec] = [
         "uncompressed": .none, "gzip": .gzip, "snappy": .snappy, "lz4": .lz4, "zstd": .zstd,

@@ -57,6 +57,7 @@ public struct CreateTopic: TopicOperation {
             }
             return try validator.validate(name, value).get()
         }
+        try validator.requireEffect(of: valid)
         for setting in valid where TopicSettingDefinition.isOfPlacement(setting.name) {
             guard validator.image.isPlacementEnabled else {
                 throw AdminError(.placement(.notEnabled))

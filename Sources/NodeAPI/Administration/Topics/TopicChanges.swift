@@ -106,6 +106,7 @@ public struct ConfigureTopic: TopicOperation {
             let setting = try validator.validate(name, value).get()
             if value == nil { removed.append(name) } else { settings.append(setting) }
         }
+        try validator.requireEffect(of: settings, was: topic)
         if SystemTopic.isReserved(topic.name) {
             try SystemTopic.validate(settings, removing: removed)
         }
