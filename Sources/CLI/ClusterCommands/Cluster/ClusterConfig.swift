@@ -157,28 +157,6 @@ struct ClusterConfig: AsyncParsableCommand {
                         Output.message((dryRun ? "would " : "") + action + old)
                     }
                 }
-                guard !dryRun else { return }
-                warnOfOverridden(names, in: try await client.settings.ofCluster())
-            }
-        }
-
-        /// Warns if a setting is stored but a synonym, such as one in a finer unit, takes precedence.
-        private func warnOfOverridden(
-            _ names: [String],
-            in settings: [DescribeConfigsResponse.Config]
-        ) {
-            for setting in settings {
-                guard let winner = setting.synonyms.first else { continue }
-                for synonym in setting.synonyms.dropFirst()
-                where synonym.source == DescribeConfigsResponse.Config.clusterSource
-                    && names.contains(synonym.name)
-                    && synonym.name != winner.name
-                {
-                    Output.warn(
-                        "\(synonym.name) has no effect while \(winner.name) is set; "
-                            + "run: martlet cluster config unset \(winner.name)"
-                    )
-                }
             }
         }
     }

@@ -52,6 +52,7 @@ extension UpdateTenantRequest: AdminOperation {
         let admins = setAdmins ? try context.admins(self.admins, of: tenant) : nil
         let regions =
             setRegions ? try KeyspacePolicy(regions: self.regions).validated().regions : nil
+        if let regions { try context.requireStore(within: regions, for: tenant) }
         tenant.admins = admins ?? tenant.admins
         try context.preventLockout(by: tenant)
         return context.plan(
