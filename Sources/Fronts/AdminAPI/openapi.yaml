@@ -324,6 +324,8 @@ paths:
                 key: {$ref: "#/components/schemas/BytesInput"}
                 value: {$ref: "#/components/schemas/BytesInput"}
                 partition: {type: integer, minimum: 0, maximum: 2147483647}
+                producer: {type: string, description: "From `createProducer`. With it, a request that is repeated writes its record once."}
+                sequence: {type: integer, minimum: 0, maximum: 32767, description: "The record's number among the producer's. Repeat a request until it succeeds, before you send a higher number."}
                 headers:
                   type: array
                   items:
@@ -338,6 +340,22 @@ paths:
           content:
             application/json:
               schema: {type: object, required: [partition, offset], properties: {partition: {type: integer}, offset: {type: integer}}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{name}/producers:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    post:
+      operationId: createProducer
+      summary: Returns a producer, with which a record can be sent again without being written twice.
+      description: >-
+        It works through any node for ten minutes, or two thirds of `producer.id.expiration.ms` if that is
+        less. After that, `produceMessage` rejects it with status 409.
+      tags: [topics]
+      responses:
+        "201":
+          description: The producer.
+          content:
+            application/json:
+              schema: {type: object, required: [producer], properties: {producer: {type: string}}}
         default: {$ref: "#/components/responses/Error"}
   /topics/{name}/partitions/{partition}/messages/{offset}:
     parameters:

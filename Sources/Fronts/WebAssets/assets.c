@@ -44,6 +44,9 @@ static const unsigned char core_router_js[] = {
 static const unsigned char core_text_js[] = {
 #embed "console/core/text.js"
 };
+static const unsigned char core_storage_js[] = {
+#embed "console/core/storage.js"
+};
 static const unsigned char core_theme_js[] = {
 #embed "console/core/theme.js"
 };
@@ -317,6 +320,7 @@ static const martlet_asset assets[] = {
     ASSET(core_resource_js, "console/core/resource.js"),
     ASSET(core_router_js, "console/core/router.js"),
     ASSET(core_text_js, "console/core/text.js"),
+    ASSET(core_storage_js, "console/core/storage.js"),
     ASSET(core_theme_js, "console/core/theme.js"),
     ASSET(core_url_js, "console/core/url.js"),
     ASSET(favicon_svg, "console/favicon.svg"),

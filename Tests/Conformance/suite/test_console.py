@@ -387,6 +387,52 @@ def test_a_replay_is_previewed_and_continues_after_a_failure(console, root, name
     assert contents(root, target) == contents(root, name)
 
 
+def test_a_replay_writes_each_record_once_although_responses_are_lost(console, root, name):
+    target = create_topic(root, f"{name}-to", partitions=2)
+    create_topic(root, name)
+    produce(root, name, [b"a", b"b", b"c", b"d"])
+    outcomes = iter(["ok", "lost", "ok", "lost", "expired"])
+
+    def respond(route):
+        outcome = next(outcomes, "ok")
+        if outcome == "ok":
+            return route.fallback()
+        if outcome == "lost":
+            assert route.fetch().status == 201
+        return route.fulfill(status=504 if outcome == "lost" else 409)
+
+    console.page.route(f"**/topics/{target}/messages", respond)
+    console.open(f"/topics/{name}")
+    console.click("Replay")
+    console.submit({"To topic": target, "Keep each record's partition": False})
+    expect(console.dialog).to_contain_text("appends 4 records")
+    console.submit()
+    expect(console.dialog).to_contain_text(re.compile("Replayed 1 of 4 records.*504"))
+    console.page.reload()
+    console.click("Replay")
+    console.submit()
+    expect(console.dialog).to_contain_text(re.compile("Replayed 2 of 4 records.*504"))
+    assert sorted(message.value() for message in consume(root, target)) == [b"a", b"b", b"c"]
+
+    console.submit()
+    expect(console.dialog).to_contain_text("offset 2 may have been written")
+    console.confirm({"Write it even if that duplicates it": True})
+    assert sorted(message.value() for message in consume(root, target)) == [b"a", b"b", b"c", b"c", b"d"]
+
+
+def test_a_producer_repeats_a_record_through_any_node(tenants, root, name):
+    create_topic(root, name, partitions=3)
+    first, second = (AdminAPI.of(root, node) for node in tenants.cluster.running)
+    path, producer = f"topics/{name}/messages", first.post(f"topics/{name}/producers", {})["producer"]
+    for sequence in (0, 1, 2, 3, 32767):
+        message = {"value": {"data": str(sequence)}, "producer": producer, "sequence": sequence}
+        assert first.post(path, message) == second.post(path, message)
+    expired = producer.rpartition(".")[0] + ".0"
+    for change, status in (({"sequence": 0}, 400), ({"sequence": None}, 400), ({"producer": expired}, 409)):
+        assert first.status("POST", path, message | change) == status
+    assert len(consume(root, name)) == 5
+
+
 def test_dropping_a_system_keyspace_names_what_depends_on_it(console, root, name):
     AdminAPI.of(root).post(f"subjects/{name}/versions", avro(id="long"))
     console.open("/keyspaces?search=schemas")

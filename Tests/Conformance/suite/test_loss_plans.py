@@ -61,7 +61,7 @@ WITHOUT_PLAN = {
         POST backups/{name}/verify""",
     "continues the plan of a restore": "POST backup-jobs/{name}/resume",
     "only adds": """POST session, POST nodes, POST topics, POST topics/{name}/messages, POST keyspaces,
-        POST subjects/{name}/versions, POST tenants, POST users, POST backups,
+        POST topics/{name}/producers, POST subjects/{name}/versions, POST tenants, POST users, POST backups,
         POST services/{name}/certificate, POST services/{name}/instances/{id}/heartbeat""",
     "can be undone or repeated": """DELETE session, PATCH nodes/{id}, POST cluster/deletion/pause,
         PATCH moves, PUT flag-sets/{name}, PATCH flag-sets/{name}/flags/{key},

@@ -30,6 +30,8 @@ enum MessageRoutes {
         let value: BytesInput?
         let partition: Int32?
         let headers: [Header]?
+        let producer: String?
+        let sequence: Int16?
     }
 
     private struct MessagePage: Encodable {
@@ -64,7 +66,17 @@ enum MessageRoutes {
         }
         table.add(.post, "topics/{name}/messages") { request, caller in
             let (topic, message) = try await (request.topic, request.body(NewMessage.self))
-            return try await caller.client.withStreams { try await produce(message, to: topic, $0) }
+            let series = try message.producer.map { try ProducerToken.series(in: $0, for: caller) }
+            return try await caller.client.withStreams {
+                try await produce(message, to: topic, in: series, IdempotentProducer($0))
+            }
+        }
+        table.add(.post, "topics/{name}/producers") { request, caller in
+            let topic = try request.topic
+            let series = try await caller.client.withStreams {
+                try await IdempotentProducer($0).beginSeries(in: topic)
+            }
+            return try .json(["producer": ProducerToken.text(of: series)], status: .created)
         }
         table.add(.get, "topics/{name}/partitions/{partition}/messages/{offset}", query: ["decode"])
         {
@@ -171,8 +183,13 @@ enum MessageRoutes {
     private static func produce(
         _ message: NewMessage,
         to topic: String,
-        _ client: any KafkaCluster
+        in series: IdempotentProducer.Series?,
+        _ producer: IdempotentProducer
     ) async throws -> Response {
+        let position = message.sequence ?? 0
+        guard (series == nil) == (message.sequence == nil), position >= 0 else {
+            throw APIError(.invalidRequest, "give producer together with a sequence from 0")
+        }
         let record = try ProducedRecord(
             key: message.key?.bytes(of: "key"),
             value: message.value?.bytes(of: "value"),
@@ -185,7 +202,13 @@ enum MessageRoutes {
             timestamp: Date().milliseconds,
             partition: message.partition
         )
-        let (partition, offset) = try await IdempotentProducer(client).produce(record, to: topic)
+        let series = if let series { series } else { try await producer.beginSeries(in: topic) }
+        let (partition, offset) = try await producer.produce(
+            record,
+            to: topic,
+            at: position,
+            of: series
+        )
         return try .json(["partition": Int64(partition), "offset": offset], status: .created)
     }
 }

@@ -1,5 +1,7 @@
 // The colour theme: the system's, unless the user has chosen the other one.
 
+import { load, save } from "./storage.js";
+
 const STORAGE_KEY = "martlet-theme";
 const root = document.documentElement;
 const prefersDark = matchMedia("(prefers-color-scheme: dark)");
@@ -10,21 +12,12 @@ export function toggleTheme() {
   const theme = (root.dataset.theme ?? systemTheme()) === "dark" ? "light" : "dark";
   if (theme === systemTheme()) {
     delete root.dataset.theme;
-    withStorage((storage) => storage.removeItem(STORAGE_KEY));
+    save(STORAGE_KEY);
   } else {
     root.dataset.theme = theme;
-    withStorage((storage) => storage.setItem(STORAGE_KEY, theme));
+    save(STORAGE_KEY, theme);
   }
 }
 
-function withStorage(use) {
-  try {
-    return use(localStorage);
-  } catch {
-    // Privacy settings can block storage. The choice then lasts until the page is reloaded.
-    return undefined;
-  }
-}
-
-const saved = withStorage((storage) => storage.getItem(STORAGE_KEY));
+const saved = load(STORAGE_KEY);
 if (saved) root.dataset.theme = saved;

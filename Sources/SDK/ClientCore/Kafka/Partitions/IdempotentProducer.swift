@@ -1,5 +1,4 @@
 internal import MartletBytes
-internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletRecords
@@ -30,19 +29,39 @@ public struct IdempotentProducer: Sendable {
         return (response.producerID, response.producerEpoch)
     }
 
-    /// Appends a record under a producer ID of its own, by which the partition recognizes a retry.
-    public func produce(
-        _ record: ProducedRecord,
-        to topic: String
-    ) async throws(KafkaClientError) -> (partition: Int32, offset: Int64) {
+    /// A producer ID, and the partition count by which its records are placed.
+    public struct Series: Sendable {
+        public let id: Int64
+        public let partitionCount: Int
+
+        public init(id: Int64, partitionCount: Int) {
+            self.id = id
+            self.partitionCount = partitionCount
+        }
+    }
+
+    public func beginSeries(in topic: String) async throws(KafkaClientError) -> Series {
         let count = try await cluster.topics.describeWhenLed(topic).partitions.count
         guard count > 0 else { throw .invalidResponse("Metadata lacks the topic's partitions") }
-        let (id, epoch) = try await cluster.persist { () async throws(KafkaClientError) in
+        let (id, _) = try await cluster.persist { () async throws(KafkaClientError) in
             try await requestID()
         }
-        let index =
-            record.partition
-            ?? Int32(record.key?.murmur2Partition(among: count) ?? Runtime.random(in: 0..<count))
+        return Series(id: id, partitionCount: count)
+    }
+
+    /// Appends the record at `position` of a series; a repeated call returns the first one's result.
+    ///
+    /// The position is the batch's producer epoch, so the caller needs no sequence for each partition,
+    /// and a partition rejects a delayed request once it has a later record (KIP-360).
+    public func produce(
+        _ record: ProducedRecord,
+        to topic: String,
+        at position: Int16,
+        of series: Series
+    ) async throws(KafkaClientError) -> (partition: Int32, offset: Int64) {
+        let count = series.partitionCount
+        let spread = Int((series.id.magnitude + UInt64(position.magnitude)) % UInt64(count))
+        let index = record.partition ?? Int32(record.key?.murmur2Partition(among: count) ?? spread)
         guard (0..<count).contains(Int(index)) else {
             throw .refused(
                 .unknownTopicOrPartition,
@@ -50,8 +69,8 @@ public struct IdempotentProducer: Sendable {
             )
         }
         var builder = BatchBuilder(
-            producerID: ProducerID(id),
-            producerEpoch: ProducerEpoch(epoch),
+            producerID: ProducerID(series.id),
+            producerEpoch: ProducerEpoch(position),
             baseSequence: 0
         )
         builder.add(

@@ -76,7 +76,7 @@ export function recordBrowser(topic, signal) {
       iconButton("refresh", "Refresh", pager.restart),
       h("div.actions.push",
         button("Export", () => exportDialog(name), { icon: "download" }),
-        button("Replay", () => replayDialog(name, onProduced)),
+        button("Replay", () => replayDialog(topic.data, onProduced)),
         !internal && button("Produce", produce, { icon: "plus", class: "primary" }))),
     boundary(page, () => [
       bind(page, ({ unavailable_partitions: skipped }) => skipped.length > 0 &&
