@@ -147,6 +147,11 @@ public final class OpenFile: Sendable {
         return chunk.prefix(count)
     }
 
+    /// Moves the position of `readNext` in a regular file by `distance` bytes.
+    public func seek(by distance: Int) throws(FileError) {
+        _ = try FileError.check("seek", path) { lseek(descriptor, off_t(distance), SEEK_CUR) }
+    }
+
     /// Returns the rest of the file; the error `isTooLarge` if that exceeds `bytesMax`.
     public func readToEnd(bytesMax: Int) throws(FileError) -> [UInt8] {
         var bytes: [UInt8] = []

@@ -108,7 +108,7 @@ def _records(checks, martlet, refused, equal, kafka):
             "1 record rejected", 1)
     refused(checks, "a misspelt topic to read", martlet("consume", "cpoy"), "no topic 'cpoy'", 1, "copy")
     refused(checks, "a line that is no record", martlet("produce", "copy", "--input", "json", given=b"x\n"),
-            "line 1: not a JSON object: x", 64)
+            "line 1: not a JSON object", 64)
 
 
 def _groups(checks, martlet, refused, equal, kafka):

@@ -5,6 +5,7 @@ import os
 import pty
 import re
 import select
+import shlex
 import stat
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -347,6 +348,18 @@ def test_an_invalid_line_stops_the_input_after_the_valid_ones(single, name):
     done = single.cli("produce", name, "--input", "json", input=lines, check=False)
     assert_error(done, 64, "line 4: unknown field 'payload'", "2 records were written")
     assert [record["value"] for record in records(single, name)] == ["a", None]
+
+
+def test_a_file_with_an_invalid_line_writes_nothing(single, name, tmp_path):
+    create_topic(single, name, 1, 1)
+    command = shlex.join(map(str, single.cli_command("produce", name, "--input", "json")))
+    path, valid = tmp_path / "records.jsonl", '{"key":"k","value":"a"}\n' * 5000
+    path.write_text(valid + '{"key":"k"}\n')
+    assert_error(run("sh", "-c", f"{command} <{path}", check=False), 64, "line 5001: missing field 'value'")
+    assert records(single, name) == []
+    path.write_text("a line that the shell consumes\n" + valid)
+    run("sh", "-c", f"(read line; {command}) <{path}")
+    assert len(records(single, name)) == 5000
 
 
 def test_removal_warns_if_the_server_cannot_hand_over(tmp_path):

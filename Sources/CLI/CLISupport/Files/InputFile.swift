@@ -41,6 +41,17 @@ package final class InputFile {
         return poll(&input, 1, 0) == 0
     }
 
+    var isRegular: Bool {
+        get throws(CLIError) {
+            try CLIError.reading { () throws(FileError) in try file.status().kind == .regular }
+        }
+    }
+
+    /// Makes a regular file return its last `byteCount` bytes again.
+    func rewind(by byteCount: Int) throws(CLIError) {
+        try CLIError.reading { () throws(FileError) in try file.seek(by: -byteCount) }
+    }
+
     /// Returns the bytes that have arrived, or none at the end of the input.
     func next() throws(CLIError) -> ArraySlice<UInt8> {
         do throws(FileError) {

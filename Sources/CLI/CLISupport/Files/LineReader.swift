@@ -4,6 +4,7 @@ package import MartletUserInput
 package struct LineReader {
     private var splitter: LineSplitter
     private var hasEnded = false
+    private var byteCount = 0
     private var file = InputFile()
 
     /// `alternative` is the advice for input that is not valid text.
@@ -25,6 +26,14 @@ package struct LineReader {
         return bytes
     }
 
+    /// Shows `body` all lines without consuming them, unless the input is a stream that cannot be reread.
+    package func preview(_ body: ([ArraySlice<UInt8>]) throws(CLIError) -> Void) throws(CLIError) {
+        guard try file.isRegular else { return }
+        var copy = self
+        while let lines = try copy.next() { try body(lines) }
+        try file.rewind(by: copy.byteCount - byteCount)
+    }
+
     /// Whether `next` would block.
     package var wouldBlock: Bool { !hasEnded && file.wouldBlock }
 
@@ -33,6 +42,7 @@ package struct LineReader {
         while !hasEnded {
             let chunk = try file.next()
             hasEnded = chunk.isEmpty
+            byteCount += chunk.count
             let lines = try splitter.lines(adding: chunk, isEnd: hasEnded)
             if !lines.isEmpty { return lines }
         }

@@ -172,6 +172,8 @@ struct Produce: AsyncParsableCommand {
 
     private func sendStandardInput(with sender: inout LineSender) async throws {
         var reader = LineReader(isRaw: raw, alternative: "add --raw to keep the bytes unchanged")
+        var checker = LineSender(input: sender.input, producer: sender.producer, isChecking: true)
+        try reader.preview { (lines) throws(CLIError) in try checker.check(lines) }
         while let lines = try reader.next() {
             try await sender.send(lines)
             // Lines that trickle in are written at once.
@@ -237,10 +239,12 @@ private struct LineSender {
     let producer: TopicWriter
     var lineNumber = 0
 
+    /// Whether no line is written yet, so that an error leaves nothing to resume.
+    var isChecking = false
+
     /// The lines in which the key separator was missing.
     var unsplitCount = 0
     var firstUnsplit: Int?
-    var hasWarnedOfTombstone = false
 
     mutating func send(_ lines: [ArraySlice<UInt8>]) async throws {
         let expectsKeys = input.format == .lines && !input.keySeparator.isEmpty
@@ -255,22 +259,23 @@ private struct LineSender {
         }
     }
 
-    private mutating func record(from line: ArraySlice<UInt8>) throws(CLIError) -> ProducedRecord? {
+    /// Throws for the first of the lines that `send` would reject.
+    mutating func check(_ lines: [ArraySlice<UInt8>]) throws(CLIError) {
+        for line in lines {
+            lineNumber += 1
+            _ = try record(from: line)
+        }
+    }
+
+    private func record(from line: ArraySlice<UInt8>) throws(CLIError) -> ProducedRecord? {
         do throws(JSONRecord.Invalid) {
-            var isTombstone = false
-            let record = try input.record(from: line) { isTombstone = true }
-            if isTombstone, !hasWarnedOfTombstone {
-                hasWarnedOfTombstone = true
-                Output.warn(
-                    "line \(lineNumber) has no 'value', so it is a tombstone that deletes its key"
-                )
-            }
-            return record
+            return try input.record(from: line)
         } catch {
             throw CLIError(
                 failure: "line \(lineNumber): \(error.problem)",
                 cause: error.expected,
-                fix: "correct the line and resume from it: tail -n +\(lineNumber) FILE"
+                fix: "correct the line"
+                    + (isChecking ? "" : " and resume from it: tail -n +\(lineNumber) FILE")
             )
         }
     }

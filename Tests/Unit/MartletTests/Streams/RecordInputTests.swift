@@ -69,14 +69,10 @@ struct RecordInputTests {
         #expect(record?.value == ByteSlice("b\(expanded)c"))
     }
 
-    @Test(arguments: [(#"{"key":"a"}"#, true), (#"{"key":"a","value":null}"#, false)])
-    func anImplicitTombstoneIsReported(_ line: String, isImplicit: Bool) throws {
-        var isReported = false
-        let record = try RecordInput(format: .json).record(from: ArraySlice(line.utf8)) {
-            isReported = true
-        }
+    @Test func aNullValueIsATombstone() throws {
+        let line = ArraySlice(#"{"key":"a","value":null}"#.utf8)
+        let record = try RecordInput(format: .json).record(from: line)
         #expect(record?.key == "a" && record?.value == nil)
-        #expect(isReported == isImplicit)
     }
 
     @Test func aBlankLineIsARecordOnlyAmongPlainLines() throws {
@@ -87,7 +83,7 @@ struct RecordInputTests {
 
     @Test(arguments: [
         (#"{"key":"a","payload":"b"}"#, "unknown field 'payload'"),
-        ("{}", "missing field 'value'"),
+        ("{}", "missing field 'value'"), (#"{"key":"a"}"#, "missing field 'value'"),
         (#"{"value":"a","value_base64":null}"#, "duplicate field 'value'"),
         (#"{"value":{"id":1}}"#, "'value' is not a string"),
         (#"{"value":"a"} x"#, "unexpected text after the object"),
@@ -95,7 +91,7 @@ struct RecordInputTests {
         (#"{"value":"a","timestamp":1.5}"#, "invalid 'timestamp'"),
         (#"{"value":"a","headers":[{"key":"h"}]}"#, "unknown field 'key'"),
         (#"{"value":"a","headers":[{"value":"h"}]}"#, "a header has no 'name'"),
-        ("[1]", "not a JSON object: [1]"), ("{", "not a JSON object: {"),
+        ("[1]", "not a JSON object"), ("{", "not a JSON object"),
     ])
     func invalidJSONIsRejected(_ line: String, problem: String) {
         let error = #expect(throws: JSONRecord.Invalid.self) {

@@ -21,15 +21,11 @@ struct JSONRecord {
     private static let headerFields = ["name", "value", "name_base64", "value_base64"]
 
     private var reader: JSONReader
-    private var hasValueField = false
 
     /// `topic`, `partition` and `offset` describe where the record came from, and are ignored.
-    ///
-    /// A key without a `value` field is a tombstone, and calls `onImplicitTombstone`.
     static func parse(
         _ line: ArraySlice<UInt8>,
-        defaults: ProducedRecord,
-        onImplicitTombstone: () -> Void
+        defaults: ProducedRecord
     ) throws(Invalid) -> ProducedRecord {
         guard String(validating: line, as: UTF8.self) != nil, !line.contains(0) else {
             throw Invalid(
@@ -40,14 +36,12 @@ struct JSONRecord {
         }
         var parser = JSONRecord(reader: JSONReader(Array(line)))
         do {
-            let record = try parser.record(defaults)
-            if !parser.hasValueField { onImplicitTombstone() }
-            return record
+            return try parser.record(defaults)
         } catch let error as Invalid {
             throw error
         } catch {
-            let start = String(decoding: line.prefix(80), as: UTF8.self)
-            var invalid = Invalid(problem: "not a JSON object: \(start)")
+            let start = String(decoding: line.prefix(2), as: UTF8.self)
+            var invalid = Invalid(problem: "not a JSON object")
             if start.hasPrefix("[") { invalid.expected += "; to split an array: jq -c '.[]'" }
             if start == "{" { invalid.expected += "; to join indented JSON: jq -c ." }
             throw invalid
@@ -66,8 +60,7 @@ struct JSONRecord {
             }
         }
         guard !reader.hasMore else { throw Invalid(problem: "unexpected text after the object") }
-        hasValueField = found.contains("value")
-        guard hasValueField || found.contains("key") else {
+        guard found.contains("value") else {
             throw Invalid(
                 problem: "missing field 'value'",
                 expected: #"every record needs a value; write "value":null for a tombstone"#

@@ -59,19 +59,10 @@ struct RecordInput {
     /// Returns nil for a blank line among JSON or key-value lines.
     ///
     /// Among plain lines it is an empty value.
-    func record(
-        from line: ArraySlice<UInt8>,
-        onImplicitTombstone: () -> Void = {}
-    ) throws(JSONRecord.Invalid) -> ProducedRecord? {
+    func record(from line: ArraySlice<UInt8>) throws(JSONRecord.Invalid) -> ProducedRecord? {
         let isBlank = line.allSatisfy { $0 == 0x20 || $0 == 0x09 || $0 == 0x0d }
         guard format != .json else {
-            return isBlank
-                ? nil
-                : try JSONRecord.parse(
-                    line,
-                    defaults: record(value: nil),
-                    onImplicitTombstone: onImplicitTombstone
-                )
+            return isBlank ? nil : try JSONRecord.parse(line, defaults: record(value: nil))
         }
         guard !keySeparator.isEmpty, let range = line.firstRange(of: keySeparator) else {
             let isSkipped = isBlank && !keySeparator.isEmpty && !isRaw
