@@ -1,7 +1,7 @@
 public import MartletDiagnosticReports
+internal import MartletUserInput
 
 extension SettingReport {
-    private static let placeholder = "[redacted]"
     private static let secretWords = [
         "token", "password", "secret", "header", "credential", "role",
     ]
@@ -18,22 +18,8 @@ extension SettingReport {
                 && words.contains { Self.secretWords.contains(where: $0.hasPrefix) }
         self.init(
             name: name,
-            value: value.map { isSecret ? Self.placeholder : Self.withoutURLSecrets($0) },
+            value: value.map { isSecret ? Redaction.placeholder : Redaction.location($0) },
             origin: origin
         )
-    }
-
-    /// A password may contain any delimiter, so this removes too much rather than parse the URL.
-    private static func withoutURLSecrets(_ text: String) -> String {
-        let scheme = text.firstRange(of: "://").map { text[..<$0.upperBound] }
-        var rest = text.dropFirst(scheme?.count ?? 0)
-        var suffix = ""
-        let at = rest.lastIndex(of: "@")
-        if scheme != nil, let query = rest.firstIndex(where: { $0 == "?" || $0 == "#" }) {
-            if let at, at > query { return (scheme ?? "") + placeholder }
-            (rest, suffix) = (rest[..<query], "?" + placeholder)
-        }
-        let location = at.map { placeholder + rest[$0...] } ?? String(rest)
-        return (scheme ?? "") + location + suffix
     }
 }

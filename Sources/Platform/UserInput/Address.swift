@@ -30,8 +30,18 @@ public struct Address: Sendable, Equatable, CustomStringConvertible {
             || parts.first == "127" && parts.count <= 4 && parts.allSatisfy { UInt8($0) != nil }
     }
 
-    public static func invalid(_ text: String, option: String) -> CLIError {
+    /// The error for addresses with user information, which it does not quote.
+    public static func hasCredentials(in option: String) -> CLIError {
         CLIError(
+            failure: "invalid address in \(option)",
+            cause: "a user name or password in an address is not supported",
+            fix: "remove everything up to '@'; a command logs in with --user and --password-file"
+        )
+    }
+
+    public static func invalid(_ text: String, option: String) -> CLIError {
+        guard !text.contains("@") else { return hasCredentials(in: option) }
+        return CLIError(
             failure: "'\(text)' is not an address",
             cause: "\(option) takes HOST:PORT, without a scheme, with a port from 1 to 65535",
             fix:

@@ -1,5 +1,6 @@
-/// An error for the user: what failed, the likely cause, and what to do; its text contains no secret.
+/// An error for the user: what failed, the likely cause, and what to do.
 ///
+/// Its text may quote a URL or a path as the user typed it, because ``Redaction`` removes their secrets.
 /// Backup jobs store it, and the admin API returns it, as JSON without `kind`.
 public struct CLIError: Error, Codable, Equatable, CustomStringConvertible {
     public var failure: String
@@ -12,9 +13,9 @@ public struct CLIError: Error, Codable, Equatable, CustomStringConvertible {
     private enum CodingKeys: CodingKey { case failure, cause, fix }
 
     public init(failure: String, cause: String, fix: String, kind: Kind = .other) {
-        self.failure = failure
-        self.cause = cause
-        self.fix = fix
+        self.failure = Redaction.message(failure)
+        self.cause = Redaction.message(cause)
+        self.fix = Redaction.message(fix)
         self.kind = kind
     }
 

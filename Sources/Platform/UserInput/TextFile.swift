@@ -12,6 +12,24 @@ public enum TextFile {
         decode(try bytes(path))
     }
 
+    /// Like `read`, for a file whose name the user may have confused with the secret in it.
+    public static func readSecret(_ path: String) throws(CLIError) -> String {
+        try checkSecretPath(path)
+        return try read(path)
+    }
+
+    /// Throws, without quoting the text, if it names no file and does not start as a path does.
+    public static func checkSecretPath(_ text: String) throws(CLIError) {
+        guard !["/", "./", "../", "~/"].contains(where: text.hasPrefix),
+            (try? isReachable(text)) != true
+        else { return }
+        throw CLIError(
+            failure: "cannot read the file that should hold the password, token or key",
+            cause: "it is missing or out of reach; its name is not shown, in case it is the secret",
+            fix: "save the secret in a file, and give that file's path"
+        )
+    }
+
     /// Returns the file's bytes.
     ///
     /// Pipes and `/dev/stdin` work too.

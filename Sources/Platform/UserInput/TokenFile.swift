@@ -6,7 +6,7 @@ public enum TokenFile {
         holding noun: String,
         fix: String
     ) throws(CLIError) -> String {
-        try parse(try TextFile.read(path), from: path, holding: noun, fix: fix)
+        try parse(try TextFile.readSecret(path), from: path, holding: noun, fix: fix)
     }
 
     /// `source` is the file or variable that holds `text`.

@@ -26,7 +26,7 @@ enum MisplacedOptions {
         return name + moved + rest
     }
 
-    /// Throws for the first unknown long option, whose value the parser would blame instead.
+    /// Throws for the first unknown option, whose value the parser would blame or quote instead.
     static func checkKnown(
         _ words: [String],
         to command: any ParsableCommand.Type,
@@ -38,7 +38,9 @@ enum MisplacedOptions {
             let name = word.prefix { $0 != "=" }
             if let option = declared.first(where: { $0.matches(name) }) {
                 if option.takesValue, name.count == word.count { _ = rest.popFirst() }
-            } else if name.hasPrefix("--") {
+            } else if let name = word.prefixMatch(of: /--[\w-]*|-[A-Za-z]/)?.0,
+                !declared.contains(where: { !$0.takesValue && $0.matches(name) })
+            {
                 let known = declared.flatMap { $0.names ?? [] }.map(\.spelling)
                 throw CLIError(
                     failure: "unknown option '\(name)'",

@@ -24,7 +24,12 @@ enum ParserMessage {
     static func explain(_ error: any Error, in words: [String]) -> CLIError {
         let (command, path) =
             (try? CommandPath.check(words, under: Martlet.self)) ?? (Martlet.self, "martlet")
-        let message = Martlet.message(for: error)
+        // A surplus word is often a password, as in `user create NAME PASSWORD`.
+        let message = Martlet.message(for: error).replacing(
+            /(?s)^((?:\d+ u|U)nexpected arguments?).*/
+        ) {
+            $0.1
+        }
         func clause(_ text: some StringProtocol) -> String { Self.clause(text, keeping: words) }
         guard Martlet.exitCode(for: error) == .validationFailure else {
             return CLIError(

@@ -78,7 +78,7 @@ package struct Connection: Sendable {
         let isInTenant = settings.user?.contains("/") == true
         return CommandFailure(
             .denied,
-            failure: "authentication failed for user \(settings.user ?? "")",
+            failure: "authentication failed for user \(Redaction.user(settings.user ?? ""))",
             cause: "the user name or password is wrong"
                 + (isInTenant ? ", or the tenant is suspended" : "")
                 + (hasSpace ? "; the password starts or ends with whitespace" : ""),

@@ -50,10 +50,12 @@ package struct ConnectionSettings {
         endpoints = "127.0.0.1:\(service.defaultPort)"
     }
 
+    private var passwordFile: String? {
+        if case .file(let path) = password { path } else { nil }
+    }
+
     /// The options that make the same connection, with names that start with `prefix`.
     package func options(prefix: String) -> String {
-        var passwordFile: String?
-        if case .file(let path) = password { passwordFile = path }
         let values: [(Context.Field, String?)] = [
             (.endpoints, endpoints), (.cacert, tls.cacert), (.cert, tls.cert), (.key, tls.key),
             (.user, user), (.passwordFile, passwordFile), (.tokenFile, tokenFile),
@@ -104,6 +106,7 @@ package struct ConnectionSettings {
 
     private func credentials() throws(CLIError) -> ClientAccess.User? {
         guard let user, !user.isEmpty else { return nil }
+        try Password.checkAbsent(from: user, hasFile: passwordFile != nil)
         let text: String? =
             switch password {
             case .file(let path): try Password.read(from: path)
@@ -111,12 +114,10 @@ package struct ConnectionSettings {
             case .prompt: try Password.prompt(for: user)
             }
         guard let text else {
-            let hasPassword = user.contains(":")
             throw CLIError(
-                failure: "no password for user \(user.prefix { $0 != ":" })",
-                cause: hasPassword
-                    ? "--user NAME:PASSWORD is not supported, because other local users can read arguments"
-                    : "neither --password-file nor MARTLET_PASSWORD is set, and there is no terminal",
+                failure: "no password for user \(user)",
+                cause:
+                    "neither --password-file nor MARTLET_PASSWORD is set, and there is no terminal",
                 fix: advice(adding: "--password-file FILE") + ", or set MARTLET_PASSWORD"
             )
         }

@@ -57,6 +57,8 @@ package enum EndpointList {
         option: String,
         hasTLS: Bool
     ) throws(CLIError) -> [Endpoint] {
+        // This comes before the split, because a password may contain a separator.
+        guard !text.contains("@") else { throw Address.hasCredentials(in: option) }
         var endpoints: [Endpoint] = []
         for part in split(text).isEmpty ? [text] : split(text) {
             let plain = try Address.hostAndPort(part[...], byTLS: hasTLS)
@@ -64,7 +66,7 @@ package enum EndpointList {
                 let rest = part.firstRange(of: "://").map { String(part[$0.upperBound...]) } ?? part
                 let example = [rest, "\(rest):\(service.defaultPort)"].compactMap { Address($0) }
                 throw CLIError(
-                    failure: "'\(plain)' is not an address",
+                    failure: "'\(plain.prefix { $0 != "?" })' is not an address",
                     cause: "\(option) takes HOST:PORT,... with ports from 1 to 65535",
                     fix: "\(option) \(example.first?.description ?? "HOST:\(service.defaultPort)")"
                 )

@@ -1,3 +1,5 @@
+import MartletUserInput
+
 /// The saved connection settings of one cluster.
 package struct Context: Equatable {
     /// The keys of the contexts file, in the order in which they are written.
@@ -30,6 +32,15 @@ package struct Context: Equatable {
     package subscript(field: Field) -> String? {
         get { values[field] }
         set { values[field] = newValue?.isEmpty == false ? newValue : nil }
+    }
+
+    /// A copy to show, without any secret that the file has in a name or an address.
+    package var redacted: Context {
+        var copy = self
+        for (field, text) in values {
+            copy[field] = field == .user ? Redaction.user(text) : Redaction.location(text)
+        }
+        return copy
     }
 
     /// The fields that are set.

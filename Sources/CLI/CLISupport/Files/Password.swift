@@ -15,7 +15,7 @@ package enum Password {
             let line = String(decoding: try reader.next()?.first ?? [], as: UTF8.self)
             return try firstLine(of: line, in: "standard input")
         }
-        let first = try ask("New password for \(user): ")
+        let first = try ask("New password for \(Redaction.user(user)): ")
         guard try ask("Repeat the password: ") == first else {
             throw CLIError(
                 failure: "the passwords do not match",
@@ -26,13 +26,21 @@ package enum Password {
         return first
     }
 
+    /// Rejects `NAME:PASSWORD`; a user whose name has a colon logs in with a password file.
+    package static func checkAbsent(from user: String?, hasFile: Bool) throws(CLIError) {
+        guard let user, user.contains(":"), !hasFile else { return }
+        throw CLIError(
+            failure: "invalid user '\(Redaction.user(user))'",
+            cause: "NAME:PASSWORD is not supported, because other local users can read arguments",
+            fix: "give only the name, and add --password-file FILE or set MARTLET_PASSWORD"
+        )
+    }
+
     /// Prompts for a login password.
     ///
     /// Returns nil without a terminal.
     package static func prompt(for user: String) throws(CLIError) -> String? {
-        guard isatty(STDIN_FILENO) == 1, isatty(STDERR_FILENO) == 1, !user.contains(":") else {
-            return nil
-        }
+        guard isatty(STDIN_FILENO) == 1, isatty(STDERR_FILENO) == 1 else { return nil }
         return try ask("Password for \(user): ")
     }
 
@@ -40,7 +48,7 @@ package enum Password {
     ///
     /// Spaces are part of the password.
     package static func read(from path: String) throws(CLIError) -> String {
-        try firstLine(of: TextFile.read(path), in: path)
+        try firstLine(of: TextFile.readSecret(path), in: path)
     }
 
     private static func ask(_ question: String) throws(CLIError) -> String {

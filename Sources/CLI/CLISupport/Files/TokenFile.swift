@@ -3,7 +3,7 @@ package import MartletUserInput
 /// Reads a file that holds one bearer token.
 package enum TokenFile {
     package static func read(_ path: String) throws(CLIError) -> String {
-        var words = try TextFile.read(path).split(whereSeparator: \.isWhitespace)
+        var words = try TextFile.readSecret(path).split(whereSeparator: \.isWhitespace)
         if words.first?.lowercased() == "bearer" { words.removeFirst() }
         // The characters of RFC 6750, section 2.1.
         guard words.count == 1,

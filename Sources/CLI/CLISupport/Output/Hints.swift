@@ -1,3 +1,4 @@
+import MartletUserInput
 import Synchronization
 
 /// Makes the commands that messages suggest work as printed, including those in a node's messages.
@@ -18,11 +19,9 @@ package enum Hints {
     ///
     /// It escapes with backslashes, because messages put commands in quotes.
     package static func option(_ name: String, _ value: String?) -> String {
-        guard var value, !["/dev/", "/proc/"].contains(where: value.hasPrefix), value != "-",
-            !(name.contains("endpoint") && value.contains("@"))
+        guard let value, !["/dev/", "/proc/"].contains(where: value.hasPrefix), value != "-",
+            value == (name.hasSuffix("-user") ? Redaction.user(value) : Redaction.location(value))
         else { return "" }
-        // etcdctl's users write NAME:PASSWORD.
-        if name.hasSuffix("-user") { value = String(value.prefix { $0 != ":" }) }
         let escaped = value.map {
             $0.isLetter || $0.isNumber || "_-+.,:/@%=".contains($0) ? "\($0)" : "\\\($0)"
         }

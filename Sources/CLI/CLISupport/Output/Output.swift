@@ -7,10 +7,22 @@ package import MartletUserInput
 import Glibc
 #endif
 
+/// Shadows the standard library's `print` in every command, so that none can bypass ``Output``.
+package func print(_ item: Any, terminator: String = "\n") {
+    StandardStreams.buffer(Output.printable(Array("\(item)\(terminator)".utf8)))
+}
+
 /// Standard output and standard error.
 ///
-/// Messages have their control characters escaped; data does not.
+/// Data reaches a pipe or a file unchanged, and a terminal with its control characters escaped. Messages
+/// are escaped wherever they go.
 package enum Output {
+    private static let isTerminal = isatty(STDOUT_FILENO) == 1
+
+    fileprivate static func printable(_ bytes: [UInt8]) -> [UInt8] {
+        isTerminal ? TerminalText.escape(keepingLayout: bytes) : bytes
+    }
+
     /// Whether standard output is redirected to a regular file.
     package static var isFile: Bool {
         let file = OpenFile(borrowing: STDOUT_FILENO, name: "standard output")
@@ -24,12 +36,13 @@ package enum Output {
         flush()
     }
 
-    package static func warn(_ text: String) {
-        writeError("warning: \(TerminalText.escape(Hints.completed(text)))\n")
-    }
+    package static func warn(_ text: String) { log("warning: \(Hints.completed(text))") }
 
-    package static func note(_ text: String) {
-        writeError("note: \(TerminalText.escape(Hints.completed(text)))\n")
+    package static func note(_ text: String) { log("note: \(Hints.completed(text))") }
+
+    /// Prints one line of text on standard error.
+    package static func log(_ text: String) {
+        writeError(TerminalText.escape(Redaction.message(text)) + "\n")
     }
 
     package static func printError(_ error: CLIError) {
@@ -53,13 +66,17 @@ package enum Output {
         }
     }
 
-    /// Prints the bytes unchanged, followed by a line feed.
+    /// Prints data, followed by a line feed.
     package static func line(_ bytes: ByteSlice) {
-        StandardStreams.buffer(bytes.array + [0x0a])
+        StandardStreams.buffer(printable(bytes.array + [0x0a]))
     }
 
     /// Writes data to standard output at once, and throws as `check` does.
     package static func send(_ bytes: [UInt8]) throws(ExitCode) {
+        try sendUnescaped(printable(bytes))
+    }
+
+    static func sendUnescaped(_ bytes: [UInt8]) throws(ExitCode) {
         try check()
         guard !write(bytes, to: STDOUT_FILENO) else { return }
         StandardStreams.noteFailure(errno)
@@ -76,7 +93,7 @@ package enum Output {
     /// Writes the bytes unbuffered.
     ///
     /// Returns false, with the reason in `errno`, unless all were written.
-    package static func write(_ bytes: [UInt8], to descriptor: Int32) -> Bool {
+    static func write(_ bytes: [UInt8], to descriptor: Int32) -> Bool {
         var rest = bytes[...]
         while !rest.isEmpty {
             let count = Glibc.write(descriptor, [UInt8](rest), rest.count)
@@ -97,10 +114,10 @@ package enum Output {
 
     package static func flush() { StandardStreams.flush() }
 
-    /// Writes unescaped text to standard error, after any buffered output.
+    /// Writes lines to standard error, after any buffered output.
     package static func writeError(_ text: String) {
         Progress.erase()
         flush()
-        _ = write(Array(text.utf8), to: STDERR_FILENO)
+        _ = write(TerminalText.escape(keepingLayout: Array(text.utf8)), to: STDERR_FILENO)
     }
 }

@@ -31,6 +31,6 @@ package struct OutputOptions: ParsableArguments {
     /// Reports an intermediate step: on standard error if standard output is JSON or YAML.
     package func step(_ text: String) {
         guard format != .table else { return Output.message(text) }
-        Output.writeError(TerminalText.escape(text) + "\n")
+        Output.log(text)
     }
 }

@@ -28,8 +28,7 @@ package enum Progress {
         if isWanted: Bool = true,
         _ body: () async throws -> Value
     ) async rethrows -> Value {
-        let isDumb = getenv("TERM").map { String(cString: $0) } == "dumb"
-        guard isWanted, isatty(STDERR_FILENO) == 1, !isDumb else { return try await body() }
+        guard isWanted, Terminal.canRedraw(STDERR_FILENO) else { return try await body() }
         state.withLock { $0.text = text }
         let start = ContinuousClock.now
         let ticker = Task {
@@ -61,10 +60,8 @@ package enum Progress {
     }
 
     private static func draw(seconds: Int64) {
-        var size = winsize()
-        let hasSize = ioctl(STDERR_FILENO, UInt(TIOCGWINSZ), &size) == 0 && size.ws_col > 0
         // A line that wraps could not be erased.
-        let width = hasSize ? Int(size.ws_col) - 1 : 79
+        let width = Terminal.size(of: STDERR_FILENO).columns - 1
         state.withLock { state in
             guard let text = state.text else { return }
             let line = "\(TerminalText.escape(text)) (\(seconds) s)".prefix(width)

@@ -26,8 +26,8 @@ package enum StandardStreams {
         }
     }
 
-    /// Writes to the buffer that `print` uses.
-    package static func buffer(_ bytes: [UInt8]) {
+    /// Writes to the buffer of standard output.
+    static func buffer(_ bytes: [UInt8]) {
         if fwrite(bytes, 1, bytes.count, stdout) != bytes.count { noteFailure(errno) }
     }
 

@@ -20,8 +20,21 @@ package enum TerminalText {
         return escaped
     }
 
+    /// Like `escape(bytes:)`, but keeps line feeds and tabs.
+    static func escape(keepingLayout bytes: [UInt8]) -> [UInt8] {
+        var escaped: [UInt8] = []
+        var rest = bytes[...]
+        while !rest.isEmpty {
+            let run = rest.prefix { $0 != 0x0a && $0 != 0x09 }
+            escaped += escape(bytes: Array(run)).utf8
+            escaped += rest.dropFirst(run.count).prefix(1)
+            rest = rest.dropFirst(run.count + 1)
+        }
+        return escaped
+    }
+
     /// C0, DEL, C1, the line and paragraph separators, and the bidirectional controls.
-    package static func isControl(_ scalar: Unicode.Scalar) -> Bool {
+    static func isControl(_ scalar: Unicode.Scalar) -> Bool {
         switch scalar.value {
         case 0..<0x20, 0x7f...0x9f, 0x61c, 0x200e, 0x200f, 0x2028...0x202e, 0x2066...0x2069: true
         default: false

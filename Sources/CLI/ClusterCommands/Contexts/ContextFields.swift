@@ -67,6 +67,9 @@ struct ContextFields: ParsableArguments {
         for field in Context.Field.allCases {
             guard var text = given[field] else { continue }
             if field.isPath, !text.isEmpty {
+                if [.passwordFile, .tokenFile, .key].contains(field) {
+                    try TextFile.checkSecretPath(text)
+                }
                 text = try store.absolute(text)
                 do throws(FileError) {
                     try FileSystem.checkAccess(to: text)
@@ -97,6 +100,7 @@ struct ContextFields: ParsableArguments {
                 fix: "remove the other: add --user '' or --token-file ''"
             )
         }
+        try Password.checkAbsent(from: context[.user], hasFile: context[.passwordFile] != nil)
         let tls = ClientTLS(cacert: context[.cacert], cert: context[.cert], key: context[.key])
         try tls.checkCombination()
         if try context.mechanism() == .plain, !tls.isEnabled {

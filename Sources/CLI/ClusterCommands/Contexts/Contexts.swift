@@ -196,7 +196,7 @@ struct Contexts: ParsableCommand {
             ]
             let rows = list.contexts.map { context in
                 [context.name == current ? "*" : "", context.name]
-                    + shown.map { context[$0] ?? "-" }
+                    + shown.map { context.redacted[$0] ?? "-" }
             }
             output.show(
                 .list(list.contexts.map { $0.summary(isCurrent: $0.name == current) }),
@@ -239,7 +239,7 @@ struct Contexts: ParsableCommand {
             output.show(
                 context.summary(isCurrent: store.currentName(in: list) == context.name),
                 table: [["FIELD", "VALUE"], ["name", context.name]]
-                    + Context.Field.allCases.map { [$0.rawValue, context[$0] ?? "-"] }
+                    + Context.Field.allCases.map { [$0.rawValue, context.redacted[$0] ?? "-"] }
             )
         }
     }
@@ -280,7 +280,7 @@ struct Contexts: ParsableCommand {
 
 extension Context {
     fileprivate func summary(isCurrent: Bool) -> OutputValue {
-        let own = fields.map {
+        let own = redacted.fields.map {
             OutputValue.Field(name: $0.name.replacing("-", with: "_"), value: $0.value)
         }
         let head: OutputValue = ["name": .text(name), "current": .flag(isCurrent)]

@@ -1,5 +1,4 @@
 import ArgumentParser
-import Glibc
 import MartletCLISupport
 import MartletClientCore
 import MartletDiagnosticReports
@@ -102,23 +101,5 @@ struct Top: AsyncParsableCommand {
             )
         }
         return .nanoseconds(nanoseconds)
-    }
-}
-
-/// The terminal on standard output, redrawn in place; its modes are left alone, so nothing needs restoring.
-private enum Screen {
-    static var isAvailable: Bool {
-        isatty(STDOUT_FILENO) == 1 && getenv("TERM").map { String(cString: $0) } != "dumb"
-    }
-
-    /// Shows as much of the lines as fits without wrapping or scrolling.
-    static func draw(_ lines: [String]) throws {
-        var size = winsize()
-        let hasSize = ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0 && size.ws_col > 0
-        let (columns, rows) = hasSize ? (Int(size.ws_col), Int(size.ws_row)) : (80, 24)
-        let text = lines.prefix(max(1, rows - 1)).map {
-            TerminalText.escape($0).prefix(columns - 1) + "\u{1b}[K\n"
-        }
-        try Output.send(Array(("\u{1b}[H" + text.joined() + "\u{1b}[J").utf8))
     }
 }

@@ -9,9 +9,7 @@ extension Traffic {
                 + "\(Format.bytes(total.bytesOut))/s out"
         ]
         if !missingNodes.isEmpty {
-            lines.append(
-                TerminalText.escape("not included: " + missingNodes.joined(separator: ", "))
-            )
+            lines.append("not included: " + missingNodes.joined(separator: ", "))
         }
         func table<Resource>(
             _ header: [String],

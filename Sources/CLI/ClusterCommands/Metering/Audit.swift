@@ -68,8 +68,7 @@ struct Audit: AsyncParsableCommand {
                     if record == nil { Output.warn("offset \(offset) is not an audit record") }
                     guard record.map(matches) ?? true else { return true }
                     guard format == .table else {
-                        // This changes no record that the cluster wrote, as those are printable ASCII.
-                        try Output.send(line: TerminalText.escape(bytes: value.array))
+                        try Output.send(value.array + [0x0a])
                         return true
                     }
                     if rows.count == Self.tableRowsMax {

@@ -121,7 +121,7 @@ struct Users: AsyncParsableCommand {
             let local = tenant.localName(of: name)
             guard try await client.users().contains(where: { $0.name == local }) else {
                 throw CommandFailure(
-                    failure: "cannot delete user '\(name)'",
+                    failure: "cannot delete user '\(Redaction.user(name))'",
                     cause: "there is no such user",
                     fix: "martlet user list"
                 )

@@ -78,8 +78,7 @@ struct FlagGet: AsyncParsableCommand {
             value = found
         }
         value.output.show(as: output.format) {
-            let text = value.json(isIndented: true, alsoEscaping: TerminalText.isControl)
-            print(String(decoding: text, as: UTF8.self))
+            print(String(decoding: value.json(isIndented: true), as: UTF8.self))
         }
     }
 }

@@ -203,11 +203,7 @@ struct ServiceBootstrapCommand: ParsableCommand {
 
     private static func server(_ text: String, flag: String) throws(CLIError) -> Bootstrap.Server {
         guard !text.contains("/"), let address = MartletUserInput.Address(text) else {
-            throw CLIError(
-                failure: "'\(text)' is not an address",
-                cause: "\(flag) takes HOST:PORT with a port from 1 to 65535",
-                fix: "\(flag) 127.0.0.1:18000"
-            )
+            throw MartletUserInput.Address.invalid(text, option: flag)
         }
         return Bootstrap.Server(host: address.host, port: address.port)
     }

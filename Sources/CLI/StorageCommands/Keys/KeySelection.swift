@@ -19,7 +19,7 @@ struct KeySelection: ParsableArguments {
         let flags = (["--from \(from)"] + (prefix ? ["--prefix"] : []) + options)
             .joined(separator: " ")
         // The key is added last, so that nothing in it is taken for a part of the command.
-        let command = TerminalText.escape(Hints.completed("martlet kv revert --to \(to) \(flags)"))
+        let command = Hints.completed("martlet kv revert --to \(to) \(flags)")
         let separator = key.bytes.first == UInt8(ascii: "-") ? " -- " : " "
         Output.writeError("note: \(purpose): \(command)\(separator)\(quotedKey)\n")
     }

@@ -104,8 +104,7 @@ struct MirrorRun: AsyncParsableCommand {
             case .info(let text): text
             case .warning(let text): "warning: \(text)"
             }
-        let time = UTCTime.text(UTCTime.now)
-        _ = Output.write(Array("\(time) \(TerminalText.escape(text))\n".utf8), to: STDERR_FILENO)
+        Output.log("\(UTCTime.text(UTCTime.now)) \(text)")
     }
 
     private static func serveMetrics(of monitor: MirrorMonitor, at address: Address) async throws {

@@ -52,7 +52,7 @@ struct LogLine {
     /// DEL, C1, the line and paragraph separators, and the controls that reorder text.
     private static func isControl(_ scalar: Unicode.Scalar) -> Bool {
         switch scalar.value {
-        case 0x7f...0x9f, 0x2028...0x202e, 0x2066...0x2069: true
+        case 0x7f...0x9f, 0x61c, 0x200e, 0x200f, 0x2028...0x202e, 0x2066...0x2069: true
         default: false
         }
     }

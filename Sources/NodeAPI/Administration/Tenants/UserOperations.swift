@@ -5,6 +5,7 @@ internal import MartletEnvironment
 public import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletSessions
+internal import MartletUserInput
 
 extension ListUsersRequest: AdminOperation {
     public var action: String { "ListUsers" }
@@ -71,6 +72,7 @@ public struct ChangeCredentials: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         let stored = try context.tenant("").qualify(name)
+        try context.checkHasNoPassword(stored)
         return try plan(for: stored, if: .none, shownAs: stored, in: context)
     }
 
@@ -104,9 +106,21 @@ extension OperationContext {
         guard authority.isTenantAdmin,
             let stored = authority.storedName(of: name, in: image.tenancy)
         else {
-            throw OperationError.denied("user \(name)")
+            throw OperationError.denied("user \(Redaction.user(name))")
         }
+        try checkHasNoPassword(stored)
         return stored
+    }
+
+    /// Rejects `NAME:PASSWORD` before it reaches the audit log, unless such a user exists or is restored.
+    fileprivate func checkHasNoPassword(_ stored: String) throws {
+        guard stored.contains(":"), image.users[stored] == nil, !authority.identity.has(.fullAccess)
+        else { return }
+        throw OperationError(
+            .invalid,
+            "invalid user name '\(Redaction.user(stored).clipped)': a colon ends the name in a login; "
+                + "give the password separately"
+        )
     }
 }
 

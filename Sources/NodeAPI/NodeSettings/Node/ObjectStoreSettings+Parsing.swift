@@ -18,7 +18,7 @@ extension ObjectStoreSettings {
     /// Parses the location in `setting`, with the settings for buckets; returns nil if it is not set.
     init?(_ setting: Setting, in settings: Settings) throws(CLIError) {
         guard let location = settings[setting] else { return nil }
-        guard !Self.isConnectionString(location.text) else {
+        guard !Redaction.isConnectionString(location.text) else {
             throw Self.secretInURL(location.label)
         }
         if let provider = Provider(location: location.text) {
@@ -64,10 +64,6 @@ extension ObjectStoreSettings {
             fix:
                 "remove it and give each provider's credentials in its variables, or use one provider"
         )
-    }
-
-    private static func isConnectionString(_ text: String) -> Bool {
-        ["AccountKey=", "SharedAccessSignature="].contains { text.firstRange(of: $0) != nil }
     }
 
     private static func split(_ text: String) -> (scheme: String?, rest: String) {
@@ -175,14 +171,6 @@ extension ObjectStoreSettings {
             )
         }
         return bucket
-    }
-
-    /// Hides a rejected URL that may contain credentials, for `martlet config show`.
-    static func redacted(_ value: SettingValue, of setting: Setting) -> SettingValue {
-        let isLocation = setting.valueName == Setting.objectStore.valueName
-        let isURL = setting == .objectStoreEndpoint || isLocation && value.text.contains("://")
-        let isSecret = isURL && value.text.contains(where: "@?".contains)
-        return isSecret || isConnectionString(value.text) ? value.with(text: "(redacted)") : value
     }
 }
 

@@ -10,8 +10,9 @@ enum KeyValueSettings {
             let content = line.prefix { $0 != "#" }.trimmed
             guard !content.isEmpty, !content.hasPrefix(";") else { continue }
             guard content.contains("="), let equals = line.firstIndex(of: "=") else {
+                // The line is not quoted, because the file may hold a password or a key instead.
                 throw CLIError(
-                    failure: "\(origin): '\(content)' is not a setting",
+                    failure: "\(origin): the line is not a setting",
                     cause: "each line must be 'key = value', or the whole file must be YAML",
                     fix: "write it like 'name = n1', or start the line with # for a comment"
                 )
@@ -56,7 +57,7 @@ enum KeyValueSettings {
         }
         guard let end else {
             throw CLIError(
-                failure: "\(origin): the value \(text) does not end with its closing quote",
+                failure: "\(origin): the value does not end with its closing quote",
                 cause: "a quoted value may be followed only by a comment",
                 fix: "put the whole value in one pair of quotes, on one line"
             )

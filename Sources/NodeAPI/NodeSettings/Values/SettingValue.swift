@@ -39,6 +39,13 @@ public struct SettingValue: Sendable, Equatable {
         SettingValue(text: String(text), spelling: spelling, origin: origin)
     }
 
+    /// A copy to show.
+    var redacted: SettingValue {
+        var copy = self
+        copy.text = Redaction.location(text)
+        return copy
+    }
+
     /// The comma-separated items.
     ///
     /// An empty value is one empty item, so that it is rejected.

@@ -78,7 +78,8 @@ public struct YAMLField {
     public func invalid(_ cause: String, fix: String = "correct the value") -> CLIError {
         let value = if case .scalar(let text) = node.content { " '\(text.prefix(60))'" } else { "" }
         return CLIError(
-            failure: "\(file):\(line): invalid \(path.isEmpty ? "document" : path)\(value)",
+            // A document that is one word may be a password file.
+            failure: "\(file):\(line): invalid \(path.isEmpty ? "document" : path + value)",
             cause: cause,
             fix: fix
         )

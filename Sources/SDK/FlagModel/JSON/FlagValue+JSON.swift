@@ -67,12 +67,9 @@ extension FlagValue: CustomStringConvertible {
         }
     }
 
-    /// Stored definitions and ETags depend on the default escapes.
-    package func json(
-        isIndented: Bool = false,
-        alsoEscaping: @escaping @Sendable (Unicode.Scalar) -> Bool = { $0.value == 0x7f }
-    ) -> [UInt8] {
-        var writer = JSONWriter(shortEscapes: "n", alsoEscapes: alsoEscaping)
+    /// Stored definitions and ETags depend on these escapes.
+    package func json(isIndented: Bool = false) -> [UInt8] {
+        var writer = JSONWriter(shortEscapes: "n", alsoEscapes: { $0.value == 0x7f })
         writer.isIndented = isIndented
         return writer.bytes(tree)
     }

@@ -50,7 +50,7 @@ actor VaultClient {
         var token: String?
         if case .token(let file) = settings.auth {
             token = try TokenFile.parse(
-                try file.map(TextFile.read) ?? environment["VAULT_TOKEN"] ?? "",
+                try file.map(TextFile.readSecret) ?? environment["VAULT_TOKEN"] ?? "",
                 from: file ?? "VAULT_TOKEN",
                 holding: "a Vault token",
                 fix: "put the token in the file named by --encryption-vault-token-file or in "

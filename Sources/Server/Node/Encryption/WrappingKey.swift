@@ -89,6 +89,7 @@ public struct WrappingKey: Sendable {
     }
 
     private static func key(in path: String) throws(CLIError) -> LocalWrappingKey {
+        try TextFile.checkSecretPath(path)
         let bytes = try TextFile.bytes(path)
         if let key = LocalWrappingKey(text: TextFile.decode(bytes)) ?? LocalWrappingKey(raw: bytes)
         {
