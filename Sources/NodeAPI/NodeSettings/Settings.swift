@@ -148,7 +148,7 @@ public struct Settings {
         let own = (Setting.all + EtcdSettings.translated).flatMap { setting -> [Row] in
             if let values = layer.values[setting] {
                 return values.map {
-                    Row(name: setting.name, value: ObjectStoreSettings.redacted($0, of: setting))
+                    Row(name: setting.name, value: $0.redacted)
                 }
             }
             guard Setting.all.contains(setting) else { return [] }
@@ -156,6 +156,6 @@ public struct Settings {
         }
         return own
             + layer.ignored.sorted { $0.key < $1.key }
-            .map { Row(name: $0.key, value: $0.value, isIgnored: true) }
+            .map { Row(name: $0.key, value: $0.value.redacted, isIgnored: true) }
     }
 }

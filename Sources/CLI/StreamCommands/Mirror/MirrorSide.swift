@@ -166,7 +166,7 @@ struct MirrorSide {
             settings.password = .text(password)
         } else if let user = settings.user {
             throw CLIError(
-                failure: "no password for the \(role)'s user \(user.prefix { $0 != ":" })",
+                failure: "no password for the \(role)'s user \(Redaction.user(user))",
                 cause: "a mirror runs unattended, so it does not prompt",
                 fix:
                     "add --\(role)-password-file FILE, or set MARTLET_\(role.uppercased())_PASSWORD"

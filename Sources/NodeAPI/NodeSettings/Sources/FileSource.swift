@@ -53,8 +53,10 @@ enum FileSource {
         case let name?:
             return name
         case nil:
+            // A key in base64 reads as a name in mixed case, followed by '='.
+            let isName = [entry.key.lowercased(), entry.key.uppercased()].contains(entry.key)
             throw CLIError(
-                failure: "\(entry.origin): unknown key '\(entry.key)'",
+                failure: "\(entry.origin): unknown key" + (isName ? " '\(entry.key)'" : ""),
                 cause: "keys are the names of the flags in 'martlet start --help'",
                 fix: SettingName.suggestion(for: entry.key).map { "did you mean '\($0)'?" }
                     ?? (entry.key.contains(".")

@@ -44,6 +44,14 @@ struct SettingsLayer {
     }
 
     private mutating func add(_ value: SettingValue, to setting: Setting) throws(CLIError) {
+        // A password may contain a comma, so an error about one item of a list could quote a part of it.
+        let hasAddresses =
+            setting.valueName.contains("host:port") || setting.name.hasSuffix("-urls")
+            || setting == EtcdSettings.initialCluster
+        // Only a member's name, which ends at '=', may contain '@'.
+        if hasAddresses, value.text.contains(/@(?![^,:]*=)/) {
+            throw Address.hasCredentials(in: value.label)
+        }
         guard setting.arity != .list, let earlier = values[setting]?.first else {
             return values[setting, default: []].append(value)
         }
@@ -56,7 +64,8 @@ struct SettingsLayer {
             )
         }
         if earlier.text != value.text {
-            let message = "flag is repeated: using '\(value.text)' instead of '\(earlier.text)'"
+            let message =
+                "flag is repeated: using '\(value.redacted.text)' instead of '\(earlier.redacted.text)'"
             warnings.append(SettingWarning(setting: value.label, message: message))
         }
         values[setting] = [value]
