@@ -44,7 +44,8 @@ extension Partition {
         let header = batch.header
         let id = header.producerID
         let state = producers[id]
-        if let original = try state?.original(of: header) {
+        let startsOver = state?.startsOver(with: header, renamedAt: configuration.renamedAt) == true
+        if !startsOver, let original = try state?.original(of: header) {
             return Appended(
                 baseOffset: original.baseOffset,
                 lastOffset: original.baseOffset + Int64(original.lastOffsetDelta),
@@ -57,6 +58,7 @@ extension Partition {
         if opens { try makeRoomForTransaction() }
         if state == nil { try makeRoomForProducer() }
         let appended = try store(batch, epoch: epoch)
+        if startsOver { producers.change(id) { $0.kept = [] } }
         remember(header, appended, isNew: state == nil, opens: opens)
         return appended
     }

@@ -103,13 +103,18 @@ public struct Partition: Sendable {
         at time: GroupTime
     ) -> Result<PartitionResponse, PartitionRefusal> {
         advance(to: time)
-        let renameCount = self.configuration.renameCount
-        if configuration.renameCount > renameCount { forgetSequences() }
-        self.configuration = configuration
-        self.configuration.renameCount = max(renameCount, configuration.renameCount)
+        self.configuration.producerExpirationMilliseconds =
+            configuration.producerExpirationMilliseconds
+        if configuration.renameCount > self.configuration.renameCount {
+            self.configuration.renameCount = configuration.renameCount
+            self.configuration.renamedAt = configuration.renamedAt.map { _ in highWatermark }
+            if configuration.renamedAt == nil { forgetSequences() }
+        }
         return .success(.configured)
     }
 
+    /// A rename below feature level 16.
+    ///
     /// Producers with transactions keep their epochs and markers, which fence late requests.
     private mutating func forgetSequences() {
         producers.removeAll { $0.transactionStart == nil && $0.lastMarker == nil }
@@ -135,10 +140,13 @@ public struct PartitionConfiguration: Sendable, Equatable {
     /// How long a producer may be silent before its sequence is forgotten.
     public var producerExpirationMilliseconds: Int64
 
-    /// How often the topic was renamed; it only rises, and each rise forgets the producers' sequences.
-    ///
-    /// A client that saw the topic disappear may restart its sequence, which would look like a retry.
+    /// How often the topic was renamed; it only rises.
     public var renameCount: UInt64 = 0
+
+    /// The high watermark when `renameCount` last rose, which needs feature level 16.
+    ///
+    /// A producer whose batches are all below it may start its sequence over.
+    public var renamedAt: Offset?
 
     public init(
         producerExpirationMilliseconds: Int64 = Limits.producerExpirationMillisecondsDefault

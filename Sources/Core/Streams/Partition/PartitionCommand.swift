@@ -154,7 +154,14 @@ extension PartitionConfiguration {
     /// No valid expiration; it introduces a `renameCount`, which needs feature level 14.
     private static let renameMarker: Int64 = -14
 
+    /// Introduces a `renamedAt`, before the `renameMarker`.
+    private static let renamedAtMarker: Int64 = -16
+
     func encode(into writer: inout ByteWriter) {
+        if let renamedAt {
+            writer.integer(Self.renamedAtMarker)
+            writer.integer(renamedAt.number)
+        }
         if renameCount > 0 {
             writer.integer(Self.renameMarker)
             writer.integer(renameCount)
@@ -164,6 +171,10 @@ extension PartitionConfiguration {
 
     init(_ reader: inout ByteReader) throws(DecodeError) {
         var expiration = try reader.integer(Int64.self)
+        if expiration == Self.renamedAtMarker {
+            renamedAt = Offset(try reader.integer())
+            expiration = try reader.integer()
+        }
         if expiration == Self.renameMarker {
             renameCount = try reader.integer()
             guard renameCount > 0 else { throw .malformed("a rename count of zero") }

@@ -178,8 +178,10 @@ final class PartitionAppender: RequestHandler {
         for append: PendingAppend
     ) throws(ProduceError) {
         let batch = validated.batch
+        var append = append
         if append.topic.topic.renameCount > 0, batch.header.producerID.number >= 0 {
-            try requireFreshSequences(for: append)
+            append.announceRename()
+            append.batchOfRenamedTopic = batch
         }
         context.counters.producedBytes &+= UInt64(validated.producedByteCount)
         context.counters.storedRecordBytes += batch.bytes.count
@@ -203,17 +205,6 @@ final class PartitionAppender: RequestHandler {
             return try verifier.submit(batch, for: append)
         }
         append.propose(.append, batch.bytes, once: append.topic.settings.durability)
-    }
-
-    /// Has the producer retry until a restored partition has forgotten the sequences from before.
-    private func requireFreshSequences(for append: PendingAppend) throws(ProduceError) {
-        guard var configuration = shard.partition(append.group)?.configuration,
-            configuration.renameCount < append.topic.topic.renameCount
-        else { return }
-        configuration.renameCount = append.topic.topic.renameCount
-        let body = PartitionCommand.configure(configuration).encoded
-        shard.propose(.changePartition, body: body, to: append.group, for: context.waiter { _ in })
-        throw .code(.notEnoughReplicas)
     }
 
     /// Hands waiting batches to workers, unless memory is full: decompression may enlarge them.

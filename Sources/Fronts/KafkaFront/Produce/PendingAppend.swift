@@ -67,11 +67,11 @@ final class AppendRequest {
             result.response.errorCode = .kafkaStorageError
             result.response.errorMessage =
                 "broker \(context.metadata.brokers.number(of: node)) is low on disk space: "
-                + "delete topics and purge the trash, shorten their retention or add space"
+                + "delete topics, shorten their retention or add space"
         case .storageQuotaExceeded:
             result.response.errorCode = .policyViolation
             result.response.errorMessage =
-                "the tenant's storage quota is used up: delete data and purge the trash, or ask for a higher quota"
+                "the tenant's storage quota is used up: delete data, or ask for a higher quota"
         case .notLeader(let group):
             result.response.errorCode = .notLeaderOrFollower
             result.leader = LeaderHint(of: group, listener: options.call.listener, context: context)
@@ -94,6 +94,9 @@ struct PendingAppend {
     /// The number of replicas that must sync the batch, if a majority is not enough.
     let requiredReplicas: Int?
 
+    /// Set if the batch has a sequence number and its topic has been in the trash.
+    var batchOfRenamedTopic: RecordBatch?
+
     var version: Int16 { request.options.call.version }
 
     func fail(_ error: ProduceError) {
@@ -115,6 +118,10 @@ struct PendingAppend {
             let message = "the partition has reached offset 2^60: produce to a new topic"
             return fail(.explained(.policyViolation, message))
         }
+        // Clients take this refusal for a success, which it need not be before the rename is applied.
+        if case .streams(.partition(.failure(.duplicateSequence))) = result, awaitsRename {
+            return fail(.code(.notEnoughReplicas))
+        }
         var response = ProduceResponse.Partition(index: index, baseOffset: -1)
         response.logStartOffset = context.shard.partition(group)?.logStartOffset.number ?? -1
         switch result.partitionResponse {
@@ -123,7 +130,12 @@ struct PendingAppend {
             response.baseOffset = appended.baseOffset.number
             if topic.settings.stampsAppendTime { response.logAppendTimeMs = appended.maxTimestamp }
             if kind.isRecordImport { response.baseOffset = appended.lastOffset.next.number }
-            if let requiredReplicas { return awaitReplication(on: requiredReplicas, response) }
+            guard appended.isDuplicate, let batch = batchOfRenamedTopic else {
+                return acknowledge(response)
+            }
+            return confirm(batch, repeats: appended.baseOffset) { [response] in
+                acknowledge(response)
+            }
         case .success: response.errorCode = .unknownServerError
         case .failure(let error): response.errorCode = error.code
         }
@@ -145,7 +157,8 @@ struct PendingAppend {
         }
     }
 
-    private func awaitReplication(on count: Int, _ appended: ProduceResponse.Partition) {
+    private func acknowledge(_ appended: ProduceResponse.Partition) {
+        guard let count = requiredReplicas else { return request.complete(slot, with: appended) }
         let waiter = context.waiter { result in
             guard case .streams(.replicated) = result else {
                 return fail(.code(.notEnoughReplicasAfterAppend))

@@ -50,9 +50,42 @@ struct CommandTests {
             9, 0, 0, 0, 0, 0, 0, 0,
         ]
         #expect(Array(PartitionCommand.configure(renamed).encoded.array.suffix(24)) == stored)
+        renamed.renamedAt = Offset(5)
+        let position: [UInt8] = [
+            0xf0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
+            5, 0, 0, 0, 0, 0, 0, 0,
+        ]
+        let bytes = PartitionCommand.configure(renamed).encoded
+        #expect(Array(bytes.array.suffix(40)) == position + stored)
+        #expect((try? PartitionCommand(decoding: bytes))?.encoded == bytes)
     }
 
-    @Test func aRenameForgetsSequencesOnce() throws {
+    /// Each batch is a sequence number, a timestamp, and the offset that it must get.
+    @Test(
+        arguments: [
+            [(1, 1_000, 1), (2, 1_000, 2), (0, 1_000, 0)],
+            [(0, 2_000, 2), (0, 2_000, 2), (1, 1_000, 3)],
+            [(40, 2_000, 2), (41, 2_000, 3)],
+        ] as [[(Int32, Int64, Int64)]]
+    )
+    func aRenameKeepsRetriesApartFromNewSequences(batches: [(Int32, Int64, Int64)]) throws {
+        var (partition, renamed) = (Partition(), PartitionConfiguration())
+        (renamed.renameCount, renamed.renamedAt) = (2, .zero)
+        for sequence: Int32 in 0...1 { try partition.take(sequenced(sequence)) }
+        for (sequence, timestamp, offset) in batches {
+            _ = partition.apply(.configure(renamed), epoch: LeaderEpoch(1), at: .zero)
+            let bytes = batch(
+                timestamp: timestamp,
+                producer: ProducerID(7),
+                epoch: ProducerEpoch(0),
+                sequence: sequence
+            )
+            #expect(try partition.take(bytes) == offset)
+        }
+        #expect(partition.refusal(of: sequenced(90)) != nil)
+    }
+
+    @Test func aRenameBelowLevel16ForgetsSequencesOnce() throws {
         var (partition, renamed) = (Partition(), PartitionConfiguration())
         renamed.renameCount = 2
         try partition.take(sequenced(0))
