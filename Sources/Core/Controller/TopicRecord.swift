@@ -47,7 +47,7 @@ public struct TopicRecord: Sendable, Equatable {
     /// The `coordinatorKey` of a topic that was renamed, or whose name was another topic's key.
     public var pinnedKey: String?
 
-    /// How often the trash has changed its name; producers start afresh each time.
+    /// How often the trash has changed its name; producers may start their sequences over each time.
     public var renameCount: UInt64 = 0
 
     public init(

@@ -38,6 +38,7 @@ public struct CommandCatalog: Sendable {
         add([.changeTenantAccess], since: .isolation)
         add([.configureVoters, .changeTrash], since: .integrity)
         add([.withConditions], since: .valueFiles)
+        add([.trashTenant], since: .safeDefaults)
     }
 
     public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel) {
@@ -98,4 +99,5 @@ extension CommandKind {
     public static let changeTenantAccess = CommandKind(80)
     public static let changeCache = CommandKind(30)
     public static let changeTrash = CommandKind(96)
+    public static let trashTenant = CommandKind(110)
 }

@@ -33,6 +33,9 @@ public final class ControlPlane {
     /// What each tenant's pending proposals from this node, over all protocols, add to the metadata.
     public var pendingGrowth: [TenantID: [MetadataResource: Int]] = [:]
 
+    /// The purges that this node has proposed by itself, each with one of its item's groups.
+    var proposedPurges: [TrashID: (purge: TrashPurge, group: GroupID)] = [:]
+
     let restorer: SnapshotRestorer
     private let engine: ReplicationEngine
     private let output: any ControlPlaneOutput

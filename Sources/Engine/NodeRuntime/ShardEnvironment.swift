@@ -119,4 +119,7 @@ public enum RuntimeEvent: Sendable, Equatable {
 
     /// On the control leader: the reconciler has proposed moves, of which the most urgent has this reason.
     case movesStarted(count: Int, reason: String)
+
+    /// This node has purged an item from the trash before its deadline.
+    case purgedEarly(String, reason: String)
 }

@@ -174,7 +174,9 @@ public final class ShardRuntime {
         if let event = registration?.tick(shard) { environment.observer?.report(event) }
         region?.tick(shard)
         identity?.tick(shard, random: environment.random)
-        trash?.tick(shard, wallClock: environment.wallClock)
+        for event in trash?.tick(shard, wallClock: environment.wallClock) ?? [] {
+            environment.observer?.report(event)
+        }
         if let report = load.tick(at: now, fronts: fronts) {
             node.execute(on: .home) { $0.load.submit(report) }
         }

@@ -4,60 +4,70 @@ internal import MartletGroups
 internal import MartletModel
 internal import MartletSessions
 
-/// On the control leader, proposes to purge the items in the trash whose deadline has passed.
+/// On the control leader, purges the items whose deadline has passed or whose space is needed.
 ///
-/// A late proposal is harmless: it names one deletion, and the controller checks the pause again.
+/// On every node it audits the purges that the node has proposed without a client's request. A late proposal
+/// is harmless: it names one deletion, and the controller checks the pause again.
 struct TrashExpiry {
     /// About a second, which is longer than a commit takes.
     private static let ticksBetweenChecks = 20
 
+    /// After an early purge, nodes need this long to delete its files and to report the new sizes.
+    private static let checksToSettle = 5
+
     /// Spreads the deletion of files, when many items expire together.
-    private static let itemsPerCheckMax = 16
+    private static let itemsPerCheckMax = 256
 
     private let pipeline: RequestPipeline
     private var ticksUntilDue = 0
-
-    /// The items whose expiry this node has proposed and not yet audited, each with one of its groups.
-    private var proposed: [(item: TrashItem, group: GroupID)] = []
+    private var checksUntilSettled = 0
 
     init(pipeline: RequestPipeline) { self.pipeline = pipeline }
 
-    mutating func tick(_ shard: Shard, wallClock: any WallClock) {
-        if !proposed.isEmpty, let image = shard.metadata { auditExpired(in: image) }
+    mutating func tick(_ shard: Shard, wallClock: any WallClock) -> [RuntimeEvent] {
         ticksUntilDue -= 1
-        guard ticksUntilDue <= 0 else { return }
-        ticksUntilDue = Self.ticksBetweenChecks
+        if ticksUntilDue <= 0 {
+            ticksUntilDue = Self.ticksBetweenChecks
+            checksUntilSettled -= 1
+            check(shard, at: wallClock.milliseconds)
+        }
+        return audit(shard)
+    }
+
+    private mutating func check(_ shard: Shard, at now: Int64) {
         guard let image = shard.metadata, !image.trash.items.isEmpty,
             shard.status(.control)?.leader == shard.node
         else { return }
-        let now = wallClock.milliseconds
-        let due = image.trash.items.filter {
+        var purges = image.trash.items.filter {
             $0.deletion.deadline <= now && image.expiryPause(of: $0) == nil
+        }.map { TrashPurge($0, .deadline) }
+        if purges.isEmpty, checksUntilSettled <= 0 {
+            let nodes = shard.livenessObservations
+            purges = TrashPressure(image, sizes: shard.controlPlane.loads.reportedSizes).purges(
+                fullNodes: nodes.full,
+                downNodes: nodes.down,
+                lacksMemory: { shard.keyspaces.memory?.isNearlyFull(for: $0) == true }
+            )
+            // Only the count of items is known exactly, and at once.
+            if purges.contains(where: { $0.reason != .itemLimit }) {
+                checksUntilSettled = Self.checksToSettle
+            }
         }
-        for item in due.prefix(Self.itemsPerCheckMax) {
-            shard.propose(.trashChanged(.expired(item.id)))
-            guard !proposed.contains(where: { $0.item.id == item.id }),
-                let group = image.groups(of: item).first
-            else { continue }
-            proposed.append((item, group))
-        }
+        for purge in purges.prefix(Self.itemsPerCheckMax) { shard.controlPlane.propose(purge) }
     }
 
-    /// A pause or a restore can overtake a proposal, so only an item whose groups are gone has expired.
-    private mutating func auditExpired(in image: MetadataImage) {
-        for (item, group) in exchange(&proposed, with: []) {
-            if image.trash.items[key: item.id] != nil {
-                if image.expiryPause(of: item) == nil { proposed.append((item, group)) }
-            } else if image.partition(of: group) == nil, image.keyspace(of: group) == nil {
-                pipeline.record(
-                    .succeeded,
-                    "ExpireTrash",
-                    on: "\(item.deletion.kind.name) \(item.storedName)",
-                    by: .maintenance(in: .default),
-                    from: "",
-                    api: .node
-                )
-            }
+    private func audit(_ shard: Shard) -> [RuntimeEvent] {
+        shard.controlPlane.takeFinishedPurges().compactMap { purge in
+            let isEarly = purge.reason != .deadline
+            pipeline.record(
+                .succeeded,
+                "ExpireTrash",
+                on: purge.item.subject + (isEarly ? ": \(purge.reason.rawValue)" : ""),
+                by: .maintenance(in: .default),
+                from: "",
+                api: .node
+            )
+            return isEarly ? .purgedEarly(purge.item.subject, reason: purge.reason.rawValue) : nil
         }
     }
 }

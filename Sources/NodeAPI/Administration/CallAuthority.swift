@@ -55,10 +55,10 @@ public struct CallAuthority: Sendable {
 
     /// The stored name of a user or keyspace that the caller names, which may have its tenant's prefix.
     ///
-    /// A cluster admin's names are taken as they are. For others, the result is nil if the name has any
-    /// other prefix, whether or not such a tenant exists.
+    /// A cluster admin's names are taken as they are, unless their tenant is in the trash. For others,
+    /// the result is nil if the name has any other prefix, whether or not such a tenant exists.
     public func storedName(of name: String, in tenancy: Tenancy) -> String? {
-        guard !isClusterAdmin else { return name }
+        guard !isClusterAdmin else { return tenancy.deletedOwner(of: name) == nil ? name : nil }
         guard let tenant = tenancy[identity.tenant] else { return nil }
         return tenant.localName(of: name).map(tenant.qualify)
             ?? (TenantName.split(name) == nil ? tenant.qualify(name) : nil)
@@ -66,6 +66,7 @@ public struct CallAuthority: Sendable {
 
     /// The name by which the caller knows a stored user or keyspace; nil if it is another tenant's.
     public func visibleName(of stored: String, in tenancy: Tenancy) -> String? {
-        isClusterAdmin ? stored : tenancy[identity.tenant]?.localName(of: stored)
+        guard isClusterAdmin else { return tenancy[identity.tenant]?.localName(of: stored) }
+        return tenancy.deletedOwner(of: stored) == nil ? stored : nil
     }
 }

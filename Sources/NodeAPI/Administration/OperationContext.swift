@@ -105,7 +105,10 @@ public final class OperationContext {
 
     /// Throws what the controller would report if the record were applied next.
     func preview(_ record: ClusterRecord) throws {
-        if case .refused(let refusal) = image.preview(record) { throw OperationError(refusal) }
+        guard case .refused(let refusal) = image.preview(record),
+            TrashRoom(image, of: authority).items(toPurgeFor: record).isEmpty
+        else { return }
+        throw OperationError(refusal)
     }
 }
 

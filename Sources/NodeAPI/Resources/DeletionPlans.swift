@@ -2,7 +2,7 @@ internal import MartletController
 public import MartletKeyspaceModel
 internal import MartletUserInput
 
-/// Whether deleting a topic or keyspace can be undone.
+/// Whether deleting a topic, keyspace or tenant can be undone.
 public enum Recoverability: Sendable, Equatable {
     case permanent
     case trash(milliseconds: Int64)
@@ -26,7 +26,7 @@ public enum Recoverability: Sendable, Equatable {
             ]
             let (length, name) = units.first { milliseconds % $0.length == 0 } ?? (1, "millisecond")
             return "it can be restored from the trash for "
-                + "\(Count.of(Int(milliseconds / length), name)), and uses its space until then"
+                + "\(Count.of(Int(milliseconds / length), name)), unless its space is needed sooner"
         }
     }
 }

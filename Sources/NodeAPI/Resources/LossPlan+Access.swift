@@ -5,12 +5,13 @@ internal import MartletUserInput
 // The plans of operations that discard tenants, logins or permissions.
 extension LossPlan {
     /// The ID tells the tenant from a later one of the same name.
-    public init(deleting tenant: TenantSummary) {
+    public init(deleting tenant: TenantSummary, _ recovery: Recoverability) {
         self.init(
             "delete tenant \(tenant.name)",
             effects: [
-                "tenant \(tenant.name) (ID \(tenant.id)) is permanently deleted with \(tenant.contents)",
+                "tenant \(tenant.name) (ID \(tenant.id)) is deleted with \(tenant.contents)",
                 "its offsets, schemas, flags, services, ACLs and trash are deleted too",
+                recovery.sentence,
             ]
         )
     }

@@ -14,7 +14,7 @@ extension LossPlan {
         readers: (String) async throws -> [String]
     ) async {
         self.init("restore \(item.kind) \(item.label)")
-        guard item.kind == TrashItem.Kind.topic.name else {
+        guard item.kind != TrashItem.Kind.keyspace.name else {
             addExposure(of: TenantName.localName(of: item.name), as: names.name)
             addExposure(of: names.name, as: names.renamedExisting)
             guard names.name == SystemKeyspaceName.cache.rawValue, !names.renamedExisting.isEmpty

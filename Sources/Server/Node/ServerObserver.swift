@@ -91,6 +91,9 @@ final class ServerObserver: ShardObserver {
                 .number("moves", UInt64(count)), .text("reason", reason),
             ]
             log.tell(LogRecord(.info, "starting replica moves", fields))
+        case .purgedEarly(let item, let reason):
+            let fields: [LogRecord.Field] = [.text("item", item), .text("reason", reason)]
+            log.tell(LogRecord(.warn, "purged an item from the trash before its deadline", fields))
         case .kafkaListenerMissing:
             let message = "the cluster has topics, but this node has no Kafka listener: add --kafka"
             log.tell(LogRecord(.error, message))

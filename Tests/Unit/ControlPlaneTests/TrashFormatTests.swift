@@ -1,11 +1,12 @@
 import MartletBytes
 import MartletController
 import MartletModel
+import MartletReplication
 import Testing
 
 @testable import MartletControlPlane
 
-/// The bytes that feature level 14 stores for the trash.
+/// The bytes that feature levels 14 and 16 store for the trash.
 struct TrashFormatTests {
     private let deletion = TrashItem.Deletion(.topic, "a", at: 3, until: 4)
     private let stored: [UInt8] = [1, 1, 0x61, 3, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0]
@@ -34,5 +35,27 @@ struct TrashFormatTests {
         let section: [UInt8] = [1, 1, 1] + stored + pinnedKeys
         let bytes = ControlRecordCodec.encode(controller.image).array
         #expect(Array(bytes.suffix(section.count)) == section)
+    }
+
+    @Test func aDeletedTenantKeepsItsBytes() throws {
+        let record = ClusterRecord.trashChanged(.deleted(.init(.tenant, "a", at: 3, until: 4)))
+        let stored = [3] + stored.dropFirst()
+        #expect(ControlRecordCodec.kind(of: record).rawValue == 110)
+        #expect(ControlRecordCodec.encode(record).array == [1] + stored)
+        #expect(try ControlRecordCodec.decode(.trashTenant, ByteSlice([1] + stored)) == record)
+
+        var controller = Controller()
+        let records: [ClusterRecord] = [
+            .membersFounded([MemberRecord(id: NodeID(1), peerURLs: [])]),
+            .tenancyChanged(.authenticationSet(isRequired: true, admins: ["root"])),
+            .tenancyChanged(.tenantCreated("a", admins: ["b"], regions: [], quotas: Quotas())),
+            record,
+        ]
+        for record in records { _ = controller.apply(record) }
+        let tenant: [UInt8] = [1, 0, 0, 0, 1, 0x61, 0, 1, 1, 0x62, 0, 0, 0, 0]
+        let section: [UInt8] = [1, 1, 1] + stored + tenant + [0]
+        let bytes = ControlRecordCodec.encode(controller.image)
+        #expect(Array(bytes.array.suffix(section.count)) == section)
+        #expect(try ControlRecordCodec.decodeImage(bytes) == controller.image)
     }
 }

@@ -58,6 +58,120 @@ struct TrashTests {
         apply(.trashChanged(change), refusal: refusal)
     }
 
+    private mutating func register(capacity: Int? = nil) {
+        for id in (1...3).map({ NodeID($0) }) {
+            var node = NodeRecord(id: id, name: "", peerAddress: "", clientURLs: [], level: .newest)
+            node.replicaCapacity = capacity
+            apply(.nodeRegistered(node))
+        }
+    }
+
+    private mutating func create(
+        tenant: String,
+        storage: UInt64? = nil,
+        refusal: MetadataRefusal? = nil
+    ) {
+        var quotas = Quotas()
+        quotas[.storageBytes] = storage.map { .init($0) }
+        apply(.tenancyChanged(.authenticationSet(isRequired: true, admins: ["root"])))
+        let creation = TenancyChange.tenantCreated(tenant, admins: [], regions: [], quotas: quotas)
+        apply(.tenancyChanged(creation), refusal: refusal)
+    }
+
+    /// The names of the items that are purged early if every partition has 100 bytes.
+    private func purges(
+        full: [NodeID] = [],
+        down: [NodeID] = [],
+        lacksMemory: Bool = false
+    ) -> [String] {
+        let groups = image.topics.flatMap(\.partitions).map(\.group) + image.keyspaces.map(\.group)
+        let sizes = Dictionary(uniqueKeysWithValues: groups.map { ($0, 100) })
+        return TrashPressure(image, sizes: sizes)
+            .purges(fullNodes: full, downNodes: down) {
+                lacksMemory && image.keyspace(of: $0) != nil
+            }
+            .map(\.item.storedName)
+    }
+
+    @Test mutating func aDeletedTenantIsHiddenAndReturnsWithItsOwnTrash() throws {
+        create(tenant: "acme")
+        create("acme/a")
+        delete("acme/a")
+        create("acme/a")
+        let (tenant, before) = (try #require(image.tenancy[name: "acme"]), image)
+        delete("default", .tenant, refusal: .tenancy(.defaultTenant))
+        delete("acme", .tenant)
+        #expect(names == ["acme/a~1", "acme/a~2"] && image.tenancy[tenant.id] == nil)
+        #expect(image.identity(ofLogin: "acme/alice") == nil)
+        create(tenant: "acme", refusal: .tenancy(.tenantInTrash("acme")))
+        restore(1, as: "a", refusal: .notInTrash(TrashID(1)))
+        restore(2, as: "acme")
+        #expect(image.tenancy[tenant.id] == tenant && image.keyspaces == before.keyspaces)
+        #expect(image.topics.map(\.coordinatorKey) == before.topics.map(\.coordinatorKey))
+        #expect(names == ["acme/a", "acme/a~1"] && image.trash.items.count == 1)
+        delete("acme", .tenant)
+        apply(.trashChanged(.expired(TrashID(3))))
+        #expect(names.isEmpty && image.trash.items.isEmpty && image.keyspaces.count == 1)
+        create(tenant: "acme")
+        #expect(image.tenancy[name: "acme"]?.id != tenant.id)
+    }
+
+    @Test mutating func aFullDiskPurgesTheOldestItemsOfTheLargestTrash() {
+        create(tenant: "acme")
+        for name in ["a", "acme/b", "acme/c", "acme/d"] {
+            create(name)
+            delete(name)
+        }
+        let node = image.topics[0].partitions[0].replicas[0]
+        #expect(purges().isEmpty && purges(full: [node]) == ["acme/b~2"])
+        apply(.deletionPaused("test", topic: nil))
+        #expect(purges(full: [node]).isEmpty)
+    }
+
+    @Test mutating func aQuotaOrALackOfMemoryPurgesOnlyWhatHelps() {
+        create(tenant: "acme", storage: 600)
+        for name in ["a", "acme/b", "acme/c"] {
+            create(name)
+            delete(name)
+        }
+        #expect(purges(lacksMemory: true).isEmpty)
+        create("acme/d")
+        apply(.keyspaceCreated("e"))
+        delete("e", .keyspace)
+        #expect(purges() == ["acme/b~2"] && purges(lacksMemory: true) == ["e~4", "acme/b~2"])
+    }
+
+    @Test mutating func aRemovalPurgesWhatItCannotRebuild() {
+        register()
+        create("a")
+        let node = image.topics[0].partitions[0].replicas[0]
+        #expect(!image.groupsWithoutMajority(on: node, down: [node]).isEmpty)
+        delete("a")
+        #expect(purges(down: [node]).isEmpty)
+        apply(.withLiveness(down: [node], .memberRemoval(node, .begin)))
+        #expect(purges(down: [node]) == ["a~1"])
+    }
+
+    @Test mutating func aCreationPurgesOnlyIfThatMakesItFit() {
+        for name in ["a", "b", "c"] {
+            create(name)
+            delete(name)
+        }
+        register(capacity: image.replicaCount(on: NodeID(1)))
+        let room = TrashRoom(image, of: .default, includesTenants: false)
+        let counts = [1, 4, 5].map { count in
+            let id = TopicID(high: 2, low: 0)
+            let topic = TopicCreation(
+                name: "d",
+                id: id,
+                partitionCount: count,
+                replicationFactor: 3
+            )
+            return room.items(toPurgeFor: .topicCreated(topic)).count
+        }
+        #expect((1...2).contains(counts[0]) && counts[1...] == [3, 0])
+    }
+
     @Test mutating func aRestoreSwapsNamesAndKeepsIdentities() {
         create("a")
         let old = image.topics[0]
@@ -110,12 +224,15 @@ struct TrashTests {
         restore(1, as: "__martlet_flags", refusal: .nameMalformed("__martlet_flags"))
     }
 
-    @Test mutating func aFullTrashRefusesTheDeletion() {
+    @Test mutating func aFullTrashRefusesTheDeletionUntilLevel16() {
         let limit = ControllerLimits.trashItemsOfTenantMax
         for count in 0...limit {
             apply(.keyspaceCreated("a"))
             delete("a", .keyspace, refusal: count == limit ? .trashFull(limit: limit) : nil)
         }
+        register()
+        delete("a", .keyspace)
+        #expect(purges() == ["a~1"])
     }
 
     @Test mutating func aTenantsTrashIsBoundByItsQuotaAndGoesWithIt() {

@@ -3,7 +3,7 @@
 public struct TrashSummary: Sendable, Equatable {
     /// Names one deletion, and is never given again.
     public var id: UInt64
-    /// "topic" or "keyspace".
+    /// "topic", "keyspace" or "tenant".
     public var kind: String
     /// With its tenant's prefix, if the caller is a cluster admin.
     public var name: String

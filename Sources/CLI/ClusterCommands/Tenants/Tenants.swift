@@ -267,7 +267,7 @@ struct Tenants: AsyncParsableCommand {
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "delete",
-            abstract: "Permanently delete a tenant with its keyspaces, topics and users."
+            abstract: "Move a tenant to the trash, with its keyspaces, topics and users."
         )
 
         @Argument(help: "The tenant's name.")
@@ -281,11 +281,12 @@ struct Tenants: AsyncParsableCommand {
             try await etcd.withClient { client, _ in
                 var tenant = try await client.describeTenant(name.text)
                 try tenant.requireNotDefault(to: "delete")
+                let trash: ListTrashResponse = try await client.call(.listTrash, ListTrashRequest())
                 let isApproved = try await confirmation.approve(
                     changing: name.text,
                     typing: tenant.name,
                     client,
-                    plan: LossPlan.init(deleting:)
+                    plan: { LossPlan(deleting: $0, Recoverability(retention: trash.retentionMs)) }
                 )
                 if isApproved { tenant = try await client.deleteTenant(name.text) }
                 let verb = confirmation.dryRun ? "would delete" : "deleted"
@@ -295,6 +296,8 @@ struct Tenants: AsyncParsableCommand {
                     ]),
                     message: "\(verb) tenant \(tenant.name) with \(tenant.contents)"
                 )
+                guard isApproved, trash.retentionMs > 0 else { return }
+                Output.note("to undo this, run 'martlet trash restore \(tenant.name)'")
             }
         }
     }

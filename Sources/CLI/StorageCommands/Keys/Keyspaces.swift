@@ -77,7 +77,7 @@ struct Keyspaces: AsyncParsableCommand {
     struct Drop: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "drop",
-            abstract: "Delete a keyspace and its keys, permanently unless the trash is on."
+            abstract: "Move a keyspace and its keys to the trash."
         )
 
         @Argument(help: "The keyspace's name.", completion: .keyspace)

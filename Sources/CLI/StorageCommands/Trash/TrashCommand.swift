@@ -10,9 +10,9 @@ import MartletUserInput
 struct TrashCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "trash",
-        abstract: "List, restore and purge deleted topics and keyspaces.",
+        abstract: "List, restore and purge deleted topics, keyspaces and tenants.",
         discussion: """
-            The cluster setting trash.retention.ms decides how long a deletion can be undone. \
+            The cluster setting trash.retention.ms decides how long a deletion can be undone; the default is a day. \
             A cluster admin names a tenant's item as TENANT/NAME.
 
             Examples:
@@ -26,9 +26,8 @@ struct TrashCommand: AsyncParsableCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
-            abstract: "List the deleted topics and keyspaces that can be restored.",
-            discussion:
-                "SIZE is what counts against the storage quota; a dash means little or unknown."
+            abstract: "List the deleted topics, keyspaces and tenants that can be restored.",
+            discussion: "SIZE is that of one replica; a dash means empty or not yet known."
         )
 
         @OptionGroup var output: OutputOptions
@@ -51,7 +50,8 @@ struct TrashCommand: AsyncParsableCommand {
     struct Restore: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "restore",
-            abstract: "Restore a deleted topic or keyspace with its data, offsets and settings."
+            abstract:
+                "Restore a deleted topic, keyspace or tenant with its data, offsets and settings."
         )
 
         @Argument(help: "The name that it had, or NAME~ID from the list.")
@@ -126,7 +126,7 @@ struct TrashCommand: AsyncParsableCommand {
     struct Purge: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "purge",
-            abstract: "Permanently erase deleted topics and keyspaces, and free their space."
+            abstract: "Permanently erase items in the trash, and free their space."
         )
 
         @Argument(help: "The names that they had, or NAME~ID from the list.")
@@ -193,7 +193,7 @@ extension ListTrashResponse {
         throw CommandFailure(
             failure: "'\(text)' is not in the trash",
             cause:
-                "it has expired, was restored or purged, or was deleted while the trash was off, "
+                "it has expired, was restored, was purged by request or for space, or was deleted while the trash was off, "
                 + "or this login may not describe it",
             fix: "see 'martlet trash list', and docs/operations/deleted.md"
         )

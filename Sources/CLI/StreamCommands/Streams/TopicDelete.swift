@@ -11,7 +11,7 @@ extension Topics {
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "delete",
-            abstract: "Delete topics and their records, permanently unless the trash is on.",
+            abstract: "Move topics and their records to the trash.",
             discussion: """
                 If one of several topics does not exist, or you may not delete it, none is deleted. \
                 If a deletion then fails, the result lists each topic's outcome.

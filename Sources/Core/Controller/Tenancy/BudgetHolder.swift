@@ -71,8 +71,7 @@ extension MetadataImage {
     /// The holder that is charged for work on a keyspace or a partition.
     public func holder(of group: GroupID) -> BudgetHolder {
         guard tenancy.dividesBudgets else { return .soleTenant }
-        let name = partition(of: group)?.topic.name ?? keyspace(of: group)?.name
-        return .tenant(name.flatMap { tenancy.owner(of: $0)?.id } ?? .default)
+        return .tenant(storedName(of: group).map(payer(of:)) ?? .default)
     }
 }
 

@@ -46,7 +46,10 @@ extension Controller {
             guard !tenant.isDefault else { throw Rejection(.defaultTenant) }
             tenant.isSuspended = isSuspended
             image.tenancy.put(tenant)
-        case .tenantDeleted(let name): return try deleteTenant(tenant(named: name))
+        case .tenantDeleted(let name):
+            let tenant = try tenant(named: name)
+            guard !tenant.isDefault else { throw Rejection(.defaultTenant) }
+            return erase(tenant)
         case .aclsCreated(let id, let acls): try add(acls, to: tenant(id))
         case .aclsDeleted(let id, let filters):
             var tenant = try tenant(id)
@@ -90,10 +93,12 @@ extension Controller {
     ) throws(Rejection) -> MetadataDelta {
         guard TenantName.isValid(name) else { throw Rejection(.invalidName(name)) }
         guard image.tenancy[name: name] == nil else { throw Rejection(.tenantExists(name)) }
+        guard image.tenancy.deleted[key: name] == nil else { throw Rejection(.tenantInTrash(name)) }
         guard image.tenancy.requiresAuthentication else {
             throw Rejection(.authenticationNotRequired)
         }
-        guard image.tenancy.tenants.count <= Limits.tenantsMax, image.tenancy.lastID.number < .max
+        let count = image.tenancy.tenants.count + image.tenancy.deleted.count
+        guard count <= Limits.tenantsMax, image.tenancy.lastID.number < .max
         else { throw Rejection(.limitExceeded("tenants", limit: Limits.tenantsMax)) }
         if let user = image.users.users.first(where: { TenantName.split($0.name)?.tenant == name })
         {
@@ -109,8 +114,8 @@ extension Controller {
         return delta
     }
 
-    private mutating func deleteTenant(_ tenant: TenantRecord) throws(Rejection) -> MetadataDelta {
-        guard !tenant.isDefault else { throw Rejection(.defaultTenant) }
+    /// Removes a tenant for good, with all that it owns.
+    mutating func erase(_ tenant: TenantRecord) -> MetadataDelta {
         let topics = image.topics(of: tenant, includingDeleted: true)
         let keyspaces = image.keyspaces(of: tenant, includingDeleted: true)
         for item in image.trash.items(of: tenant) { image.trash.remove(item.id) }

@@ -96,7 +96,8 @@ extension MetadataImage {
             return Identity(user: name)
         }
         guard let tenant = tenancy[name: prefix], !tenant.isDefault else {
-            return users[name] == nil ? nil : Identity(user: name)
+            let predatesTenants = users[name] != nil && tenancy.deleted[key: prefix] == nil
+            return predatesTenants ? Identity(user: name) : nil
         }
         return user.isEmpty ? nil : Identity(tenant: tenant.id, user: user)
     }

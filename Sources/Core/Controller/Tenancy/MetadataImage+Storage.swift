@@ -1,10 +1,9 @@
 public import MartletModel
 
 extension MetadataImage {
-    /// The tenant whose storage a group counts towards; nil for the cluster's own groups.
+    /// The tenant whose storage a group counts towards; nil for the cluster's own groups and the trash.
     public func storageOwner(of group: GroupID) -> TenantRecord? {
-        guard let name = partition(of: group)?.topic.name ?? keyspace(of: group)?.name,
-            !SystemTopic.isReserved(name)
+        guard let name = storedName(of: group), !SystemTopic.isReserved(name), !isInTrash(group)
         else { return nil }
         return tenancy.owner(of: name)
     }

@@ -17,6 +17,9 @@ public struct Tenancy: Sendable, Equatable {
     public private(set) var tenants: SortedRecords<TenantRecord> = []
     private var byName: SortedRecords<Alias> = []
 
+    /// The tenants in the trash, which no other lookup finds.
+    public internal(set) var deleted: SortedRecords<DeletedTenant> = []
+
     /// The highest ID that a tenant has had.
     public internal(set) var lastID = TenantID.default
 
@@ -93,7 +96,7 @@ public enum SystemTopic {
 }
 
 extension Limits {
-    /// Tenants besides `default`; each has at least one keyspace.
+    /// Tenants besides `default`, including those in the trash; each has at least one keyspace.
     public static let tenantsMax = 10_000
 
     /// ACLs of one tenant, and of the cluster; every control snapshot contains all of them.

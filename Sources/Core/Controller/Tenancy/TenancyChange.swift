@@ -11,7 +11,7 @@ public enum TenancyChange: Sendable, Equatable {
 
     case tenantSuspended(String, Bool)
 
-    /// Deletes a tenant with its topics, keyspaces, users and group settings.
+    /// Permanently deletes a tenant with its topics, keyspaces, users and group settings.
     case tenantDeleted(String)
 
     /// Adds all the ACLs or none; those that exist are ignored.
@@ -46,6 +46,9 @@ public enum TenancyError: Sendable, Equatable, CustomStringConvertible {
     case tenantExists(String)
     case tenantNotFound(String)
 
+    /// A deleted tenant keeps its name until it is purged.
+    case tenantInTrash(String)
+
     /// The default tenant cannot be suspended, deleted or restricted to regions.
     case defaultTenant
     case authenticationNotRequired
@@ -72,6 +75,9 @@ public enum TenancyError: Sendable, Equatable, CustomStringConvertible {
         case .invalidName(let name): "invalid tenant name '\(name)': use \(TenantName.rule)"
         case .tenantExists(let name): "tenant '\(name)' already exists"
         case .tenantNotFound(let name): "tenant '\(name)' does not exist: see 'martlet tenant list'"
+        case .tenantInTrash(let name):
+            "tenant '\(name)' is in the trash: bring it back with 'martlet trash restore \(name)', "
+                + "or free its name with 'martlet trash purge \(name)'"
         case .defaultTenant:
             "the default tenant cannot be suspended, deleted or restricted to regions"
         case .authenticationNotRequired:

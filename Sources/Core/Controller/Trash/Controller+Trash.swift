@@ -24,17 +24,16 @@ extension Controller {
         _ name: String,
         as deletion: TrashItem.Deletion
     ) -> MetadataDelta {
+        guard deletion.kind != .tenant else { return trashTenant(deletion) }
         if let refusal = refusal(ofVacating: name, deletion.kind) {
             return .refused(refusal)
         }
         let held = image.tenancy.owner(of: deletion.name).map(image.trash.count(of:)) ?? 0
-        guard held < Limits.trashItemsOfTenantMax else {
+        // From this level on, `TrashPressure` keeps the limit.
+        guard held < Limits.trashItemsOfTenantMax || image.level ?? .first >= .safeDefaults else {
             return .refused(.trashFull(limit: Limits.trashItemsOfTenantMax))
         }
-        image.trash.lastID = TrashID(image.trash.lastID.number + 1)
-        let item = TrashItem(id: image.trash.lastID, deletion)
-        image.trash.put(item)
-        rename(deletion.kind, name, to: item.storedName)
+        rename(deletion.kind, name, to: image.trash.add(deletion).storedName)
         return .trashChanged
     }
 
@@ -44,9 +43,11 @@ extension Controller {
         as local: String,
         existingName: String?
     ) -> MetadataRefusal? {
-        guard let item = image.trash.items[key: id],
-            let tenant = image.tenancy.owner(of: item.deletion.name)
-        else { return .notInTrash(id) }
+        guard let item = image.trash.items[key: id] else { return .notInTrash(id) }
+        if let tenant = image.tenant(in: item) { return restore(tenant, from: item) }
+        guard let tenant = image.tenancy.owner(of: item.deletion.name) else {
+            return .notInTrash(id)
+        }
         let (kind, name) = (item.deletion.kind, tenant.qualify(local))
         // Only what was a system keyspace may get its name.
         for new in (name == item.deletion.name ? [] : [local]) + [existingName].compactMap(\.self) {
@@ -77,39 +78,45 @@ extension Controller {
     private mutating func purge(_ id: TrashID) -> MetadataDelta {
         guard let item = image.trash.items[key: id] else { return .refused(.notInTrash(id)) }
         image.trash.remove(id)
+        if let tenant = image.tenant(in: item) { return purge(tenant) }
         return item.deletion.kind == .topic
             ? dropTopic(item.storedName) : dropKeyspace(item.storedName)
     }
 
     private func refusal(ofVacating name: String, _ kind: TrashItem.Kind) -> MetadataRefusal? {
-        switch kind {
-        case .topic: image.topic(named: name)?.isDeleted == false ? nil : .topicNotFound(name)
-        case .keyspace:
-            image.keyspace(named: name)?.isDeleted == true
-                ? .keyspaceNotFound(name) : refusal(ofDroppingKeyspace: name)
+        if kind == .topic {
+            return image.topic(named: name)?.isDeleted == false ? nil : .topicNotFound(name)
         }
+        return image.keyspace(named: name)?.isDeleted == true
+            ? .keyspaceNotFound(name) : refusal(ofDroppingKeyspace: name)
     }
 
     private func refusal(ofTaking name: String, _ kind: TrashItem.Kind) -> MetadataRefusal? {
-        switch kind {
-        case .topic: image.topic(named: name).map { .topicExists($0.name) }
-        case .keyspace: image.keyspace(named: name).map { .nameTaken($0) }
-        }
+        kind == .topic
+            ? image.topic(named: name).map { .topicExists($0.name) }
+            : image.keyspace(named: name).map { .nameTaken($0) }
     }
 
     private mutating func rename(_ kind: TrashItem.Kind, _ old: String, to new: String) {
-        precondition(!image.contains(kind, named: new), "renaming \(old) would overwrite \(new)")
-        if kind == .topic, var topic = image.topic(named: old) {
-            image.drop(topic)
-            topic.pinnedKey = topic.coordinatorKey
-            topic.renameCount += 1
-            topic.name = new
-            image.put(topic)
-        } else if kind == .keyspace, var keyspace = image.keyspace(named: old) {
-            image.noteDropped(keyspace: old)
-            image.drop(keyspace)
-            keyspace.name = new
-            image.put(keyspace)
-        }
+        if kind == .topic { rename(topic: old, to: new) } else { rename(keyspace: old, to: new) }
+    }
+
+    mutating func rename(topic old: String, to new: String) {
+        precondition(image.topic(named: new) == nil, "renaming \(old) would overwrite \(new)")
+        guard var topic = image.topic(named: old) else { return }
+        image.drop(topic)
+        topic.pinnedKey = topic.coordinatorKey
+        topic.renameCount += 1
+        topic.name = new
+        image.put(topic)
+    }
+
+    mutating func rename(keyspace old: String, to new: String) {
+        precondition(image.keyspace(named: new) == nil, "renaming \(old) would overwrite \(new)")
+        guard var keyspace = image.keyspace(named: old) else { return }
+        image.noteDropped(keyspace: old)
+        image.drop(keyspace)
+        keyspace.name = new
+        image.put(keyspace)
     }
 }

@@ -6,16 +6,25 @@ public struct TrashID: Identifier {
     public init(_ number: UInt64) { self.number = number }
 }
 
-/// A deleted topic or keyspace that can still be restored (ADR 96).
+/// A deleted topic, keyspace or tenant that can still be restored (ADR 96).
 ///
-/// Its record stays in the image under `storedName`, so it is replicated and placed like any other.
+/// Its records stay in the image under marked names, so they are replicated and placed like any other.
 public struct TrashItem: KeyedRecord {
     /// The raw values are on disk.
     public enum Kind: UInt8, Sendable {
         case topic = 1
         case keyspace
 
-        public var name: String { self == .topic ? "topic" : "keyspace" }
+        /// Needs `FeatureLevel.safeDefaults`.
+        case tenant
+
+        public var name: String {
+            switch self {
+            case .topic: "topic"
+            case .keyspace: "keyspace"
+            case .tenant: "tenant"
+            }
+        }
     }
 
     /// What was deleted, and until when it is kept; times are milliseconds since the Unix epoch.
@@ -47,9 +56,15 @@ public struct TrashItem: KeyedRecord {
 
     /// The name of its record, such as `acme/orders~7`.
     public var storedName: String { Trash.mark(deletion.name, id.number) }
+
+    /// How logs name it, such as `topic acme/orders~7`.
+    public var subject: String { "\(deletion.kind.name) \(storedName)" }
+
+    /// A stored name in the tenant whose data it is.
+    var ownedName: String { deletion.kind == .tenant ? deletion.name + "/" : deletion.name }
 }
 
-/// The cluster's deleted topics and keyspaces.
+/// The cluster's deleted topics, keyspaces and tenants.
 public struct Trash: Sendable, Equatable {
     /// The cluster setting for how long deletions are kept; 0 makes them permanent.
     public static let retentionSetting = "trash.retention.ms"
@@ -65,7 +80,7 @@ public struct Trash: Sendable, Equatable {
     private var totals = TenantTotals()
 
     /// Zero until the first deletion.
-    public internal(set) var lastID: TrashID
+    public private(set) var lastID: TrashID
 
     public init(items: [TrashItem] = [], lastID: TrashID = TrashID(0)) {
         self.lastID = lastID
@@ -74,22 +89,32 @@ public struct Trash: Sendable, Equatable {
 
     public var wasUsed: Bool { lastID.number > 0 }
 
+    /// A tenant's topics and keyspaces.
     public func items(of tenant: TenantRecord) -> [TrashItem] {
-        items.filter { tenant.localName(of: $0.deletion.name) != nil }
+        items.filter {
+            $0.deletion.kind != .tenant && tenant.localName(of: $0.deletion.name) != nil
+        }
     }
 
     public func count(of tenant: TenantRecord) -> Int { totals[tenant].count }
 
-    mutating func put(_ item: TrashItem) {
+    mutating func add(_ deletion: TrashItem.Deletion) -> TrashItem {
+        lastID = TrashID(lastID.number + 1)
+        let item = TrashItem(id: lastID, deletion)
+        put(item)
+        return item
+    }
+
+    private mutating func put(_ item: TrashItem) {
         remove(item.id)
         items.put(item)
-        totals.add(RecordTotals(count: 1), of: item.deletion.name)
+        totals.add(RecordTotals(count: 1), of: item.ownedName)
     }
 
     mutating func remove(_ id: TrashID) {
         guard let item = items[key: id] else { return }
         items.remove(id)
-        totals.add(RecordTotals(count: 1), of: item.deletion.name, times: -1)
+        totals.add(RecordTotals(count: 1), of: item.ownedName, times: -1)
     }
 
     /// Derives a name that no client can use.
@@ -145,7 +170,25 @@ extension MetadataImage {
 
     /// Why the item does not expire; nil if it does.
     public func expiryPause(of item: TrashItem) -> String? {
-        topic(named: item.storedName)?.setting(InternalSetting.deletionPause) ?? deletionPause
+        let held =
+            tenant(in: item).map { topics(of: $0, includingDeleted: true) }
+            ?? [topic(named: item.storedName)].compactMap(\.self)
+        return held.compactMap { $0.setting(InternalSetting.deletionPause) }.first ?? deletionPause
+    }
+
+    /// Nil unless the item is a tenant.
+    public func tenant(in item: TrashItem) -> TenantRecord? {
+        item.deletion.kind == .tenant ? tenancy.deleted[key: item.deletion.name]?.record : nil
+    }
+
+    /// The stored name of the topic or keyspace that a group belongs to.
+    public func storedName(of group: GroupID) -> String? {
+        partition(of: group)?.topic.name ?? keyspace(of: group)?.name
+    }
+
+    /// Whether the group's topic or keyspace is in the trash, by itself or with its tenant.
+    public func isInTrash(_ group: GroupID) -> Bool {
+        storedName(of: group)?.utf8.contains(Trash.marker) == true
     }
 
     /// The groups that hold the item's data.
@@ -153,24 +196,31 @@ extension MetadataImage {
         switch item.deletion.kind {
         case .topic: topic(named: item.storedName)?.partitions.map(\.group) ?? []
         case .keyspace: keyspace(named: item.storedName).map { [$0.group] } ?? []
+        case .tenant: tenant(in: item).map(groups(of:)) ?? []
         }
     }
 
     public func contains(_ kind: TrashItem.Kind, named name: String) -> Bool {
-        kind == .topic ? topic(named: name) != nil : keyspace(named: name) != nil
+        switch kind {
+        case .topic: topic(named: name) != nil
+        case .keyspace: keyspace(named: name) != nil
+        case .tenant: tenancy[name: name] != nil
+        }
     }
 
     /// A copy of the image with the trash read from a snapshot, and with `topics` replacing their records.
-    public func with(trash: Trash, topics: [TopicRecord]) -> MetadataImage {
+    public func with(trash: Trash, topics: [TopicRecord], tenants: [TenantRecord]) -> MetadataImage
+    {
         var image = self
         image.trash = trash
+        for tenant in tenants { image.tenancy.deleted.put(DeletedTenant(tenant)) }
         for topic in topics { image.put(topic) }
         return image
     }
 }
 
 extension Limits {
-    /// Items in one tenant's trash, which its quotas of partitions and keyspaces do not count.
+    /// Items in one tenant's trash, beyond which the oldest are purged; its count quotas leave them out.
     public static let trashItemsOfTenantMax = 1_000
 
     /// A year, in milliseconds.

@@ -44,6 +44,7 @@ enum ControlRecordCodec {
         case .tenancyChanged(let change):
             change.needsIsolation ? .changeTenantAccess : .changeTenancy
         case .cacheChanged: .changeCache
+        case .trashChanged(.deleted(let deletion)) where deletion.kind == .tenant: .trashTenant
         case .trashChanged: .changeTrash
         }
     }
@@ -180,7 +181,7 @@ enum ControlRecordCodec {
         case .changeTenancy, .changeTenantAccess:
             return .tenancyChanged(try TenancyCodec.change(kind, from: &reader))
         case .changeCache: return .cacheChanged(try CacheCodec.change(from: &reader))
-        case .changeTrash: return .trashChanged(try TrashCodec.change(from: &reader))
+        case .changeTrash, .trashTenant: return .trashChanged(try TrashCodec.change(from: &reader))
         default: return try PlacementCodec.record(kind, from: &reader)
         }
     }

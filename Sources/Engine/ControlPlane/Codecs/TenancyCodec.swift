@@ -143,30 +143,32 @@ enum TenancyCodec {
         writer.flag(tenancy.requiresAuthentication)
         writer.integer(tenancy.lastID.number)
         writer.varint(UInt64(tenancy.tenants.count))
-        for tenant in tenancy.tenants {
-            writer.integer(tenant.id.number)
-            writer.text(tenant.name)
-            writer.byte(
-                (tenant.isSuspended ? isSuspended : 0) | (tenant.access.isEmpty ? 0 : hasAccess)
-                    | (tenant.clientQuotas.isEmpty ? 0 : hasClientQuotas)
-            )
-            Codec.encode(tenant.admins, into: &writer)
-            Codec.encode(tenant.regions, into: &writer)
-            encode(tenant.acls, into: &writer)
-            encode(tenant.quotas, into: &writer)
-            writer.varint(UInt64(tenant.userQuotas.count))
-            for entry in tenant.userQuotas {
-                writer.text(entry.user)
-                encode(entry.quotas, into: &writer)
-            }
-            if !tenant.clientQuotas.isEmpty { writer.varint(UInt64(tenant.clientQuotas.count)) }
-            for entry in tenant.clientQuotas { encode(entry, into: &writer) }
-            guard !tenant.access.isEmpty else { continue }
-            writer.varint(UInt64(tenant.access.groups.count))
-            for group in tenant.access.groups { encode(group, into: &writer) }
-            writer.varint(UInt64(tenant.access.revocations.count))
-            for revocation in tenant.access.revocations { encode(revocation, into: &writer) }
+        for tenant in tenancy.tenants { encode(tenant, into: &writer) }
+    }
+
+    static func encode(_ tenant: TenantRecord, into writer: inout ByteWriter) {
+        writer.integer(tenant.id.number)
+        writer.text(tenant.name)
+        writer.byte(
+            (tenant.isSuspended ? isSuspended : 0) | (tenant.access.isEmpty ? 0 : hasAccess)
+                | (tenant.clientQuotas.isEmpty ? 0 : hasClientQuotas)
+        )
+        Codec.encode(tenant.admins, into: &writer)
+        Codec.encode(tenant.regions, into: &writer)
+        encode(tenant.acls, into: &writer)
+        encode(tenant.quotas, into: &writer)
+        writer.varint(UInt64(tenant.userQuotas.count))
+        for entry in tenant.userQuotas {
+            writer.text(entry.user)
+            encode(entry.quotas, into: &writer)
         }
+        if !tenant.clientQuotas.isEmpty { writer.varint(UInt64(tenant.clientQuotas.count)) }
+        for entry in tenant.clientQuotas { encode(entry, into: &writer) }
+        guard !tenant.access.isEmpty else { return }
+        writer.varint(UInt64(tenant.access.groups.count))
+        for group in tenant.access.groups { encode(group, into: &writer) }
+        writer.varint(UInt64(tenant.access.revocations.count))
+        for revocation in tenant.access.revocations { encode(revocation, into: &writer) }
     }
 
     static func tenancy(from reader: inout ByteReader) throws(DecodeError) -> Tenancy {
@@ -185,7 +187,7 @@ enum TenancyCodec {
         return tenancy
     }
 
-    private static func tenant(from reader: inout ByteReader) throws(DecodeError) -> TenantRecord {
+    static func tenant(from reader: inout ByteReader) throws(DecodeError) -> TenantRecord {
         var tenant = TenantRecord(id: TenantID(try reader.integer()), name: try reader.text())
         let flags = try reader.byte()
         guard flags <= isSuspended | hasAccess | hasClientQuotas else {

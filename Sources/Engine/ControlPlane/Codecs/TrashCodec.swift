@@ -57,6 +57,7 @@ enum TrashCodec {
         for item in image.trash.items {
             writer.varint(item.id.number)
             encode(item.deletion, into: &writer)
+            if let tenant = image.tenant(in: item) { TenancyCodec.encode(tenant, into: &writer) }
         }
         let topics = image.topicsWithPinnedKeys
         writer.varint(UInt64(topics.count))
@@ -74,11 +75,19 @@ enum TrashCodec {
         guard !reader.isAtEnd else { return image }
         let lastID = TrashID(try reader.varint())
         guard lastID.number > 0 else { throw .malformed("the trash's last ID is zero") }
-        var items: [TrashItem] = []
+        var (items, tenants) = ([TrashItem](), [TenantRecord]())
         let recordCount = image.topics.count + image.keyspaces.count
         for _ in 0..<(try Codec.count(from: &reader, limit: recordCount)) {
             let item = TrashItem(id: TrashID(try reader.varint()), try deletion(from: &reader))
-            guard item.id <= lastID, image.contains(item.deletion.kind, named: item.storedName)
+            var isKnown = image.contains(item.deletion.kind, named: item.storedName)
+            if item.deletion.kind == .tenant {
+                let tenant = try TenancyCodec.tenant(from: &reader)
+                isKnown =
+                    tenant.name == item.deletion.name && image.tenancy[tenant.id] == nil
+                    && image.tenancy[name: tenant.name] == nil
+                tenants.append(tenant)
+            }
+            guard item.id <= lastID, isKnown
             else { throw .malformed("the trash has an unknown item") }
             items.append(item)
         }
@@ -94,7 +103,11 @@ enum TrashCodec {
         guard Set(topics.map(\.coordinatorKey)).count == topics.count else {
             throw .malformed("two topics share a coordinator key")
         }
-        return image.with(trash: Trash(items: items, lastID: lastID), topics: topics)
+        return image.with(
+            trash: Trash(items: items, lastID: lastID),
+            topics: topics,
+            tenants: tenants
+        )
     }
 
     private static func encode(_ deletion: TrashItem.Deletion, into writer: inout ByteWriter) {

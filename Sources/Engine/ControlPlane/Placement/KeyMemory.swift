@@ -84,6 +84,13 @@ public final class KeyMemory: Sendable {
             return most
         }
 
+        /// The most that the claim's tenant holds on one of its nodes.
+        func held(by claim: Claim, of group: GroupID) -> Int {
+            let holders = nodes(of: claim, group) ?? limits.map(\.node)
+            return (everywhere.byTenant[claim.tenant] ?? 0)
+                + (holders.compactMap { placed[$0]?.byTenant[claim.tenant] }.max() ?? 0)
+        }
+
         /// The bytes of keys that the claim may add on the fullest of its nodes, besides `viewBytes` on all.
         func available(to claim: Claim, of group: GroupID, viewBytes: Int, usesReserve: Bool) -> Int
         {
@@ -180,6 +187,15 @@ public final class KeyMemory: Sendable {
         }
     }
 
+    /// Whether the keyspace's tenant has room for less than 1/16 more than it holds, on one of its nodes.
+    public func isNearlyFull(for group: GroupID) -> Bool {
+        state.withLock { state in
+            guard let claim = state.local[group] ?? state.remote[group] else { return false }
+            return state.available(to: claim, of: group, viewBytes: 0, usesReserve: false)
+                < state.held(by: claim, of: group) / 16
+        }
+    }
+
     public var pendingUsage: BudgetTally { pending.withLock { $0 } }
 
     /// Whether the holder may add a large write, of any size, to a log.
@@ -266,7 +282,7 @@ extension KeyMemory.Claim {
         let name = record?.name ?? KeyspaceName.ofDefault
         self.init(
             bytes: bytes,
-            tenant: image.tenancy.owner(of: name)?.id ?? .default,
+            tenant: image.payer(of: name),
             nodes: record?.placed?.replicas
         )
     }

@@ -41,7 +41,7 @@ public final class LoadTracker {
     /// Nil for a small group that is not moving, and for one whose leader has not reported.
     public subscript(group: GroupID) -> GroupLoad? { loads[group]?.load }
 
-    /// The last reported size of each group that is not small, or counts towards a storage quota.
+    /// The last reported size of each group that is not small, is in the trash, or counts towards a storage quota.
     public var reportedSizes: [GroupID: Int] { loads.mapValues(\.load.bytes) }
 
     public var reported: [GroupID: GroupLoad] { loads.mapValues(\.load) }
@@ -89,9 +89,10 @@ public final class LoadTracker {
             let bytes = Self.bytes(of: replica)
             let sized = replica.machine as? any SizedStateMachine
             let view = sized?.viewByteCount ?? 0
-            // Many small groups add up, but only a quota justifies the cost of reporting them all.
+            // Many small groups add up, but only a quota or the trash justifies the cost of reporting them all.
             guard
                 isMoving || bytes + view >= Limits.reportedBytesMin
+                    || !image.trash.items.isEmpty && image.isInTrash(replica.id)
                     || hasQuotas && bytes > 0
                         && image.storageOwner(of: replica.id)?.quotas[.storageBytes] != nil
             else { continue }

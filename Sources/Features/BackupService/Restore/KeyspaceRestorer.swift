@@ -65,9 +65,10 @@ struct KeyspaceRestorer: Sendable {
             let exists = image.keyspace(named: name) != nil
             if exists { try await checkNotMirrored(in: image) }
             let changes = try await keepsAccess(in: image) ? [] : accessChanges()
-            if isReplacement, !restorer.isDryRun {
-                try await ReplacedKeyspaceCopy(of: name, in: image, restorer)?.make()
-            }
+            var copy =
+                isReplacement && !restorer.isDryRun
+                ? ReplacedKeyspaceCopy(of: name, in: image, restorer) : nil
+            if try await copy?.make() == false { copy = nil }
             if isReplacement,
                 let merger = CacheRuleMerger(
                     restorer,
@@ -81,7 +82,7 @@ struct KeyspaceRestorer: Sendable {
                 return restorer.report.replace(item)
             }
             do {
-                if !restorer.isDryRun { try await fill(exists: exists) }
+                if !restorer.isDryRun { try await fill(exists: exists, besides: copy) }
             } catch  where error.failureReason == .alreadyExists {
                 // A client has begun to use the keyspace since the check.
                 guard restorer.request.skipExisting == true else { throw error }
@@ -95,6 +96,18 @@ struct KeyspaceRestorer: Sendable {
             restorer.report.changeAccess(changes.map { "\(item): \($0)" })
             restorer.report.complete(item)
             if isReplacement { restorer.report.replace(item) }
+        }
+    }
+
+    /// Purges the copy of what is replaced if there is no space for both.
+    private func fill(exists: Bool, besides copy: ReplacedKeyspaceCopy?) async throws {
+        do {
+            try await fill(exists: exists)
+        } catch {
+            guard let copy, error.failureReason == .noSpace else { throw error }
+            try await discard(isNew: false)
+            try await copy.purge()
+            try await fill(exists: exists)
         }
     }
 

@@ -36,7 +36,8 @@ struct ReplacedKeyspaceCopy: Sendable {
         )
     }
 
-    func make() async throws {
+    /// Returns false if there is no room for a copy, which must not prevent the restore.
+    func make() async throws -> Bool {
         do {
             try await discard()
             try await fill()
@@ -47,15 +48,33 @@ struct ReplacedKeyspaceCopy: Sendable {
                     in: cluster.metadata()
                 )
             )
+            return true
         } catch {
             await restorer.cleanUp("keyspace \(name)") { try await discard() }
             try Task.checkCancellation()
+            if [.noSpace, .exhausted].contains(error.failureReason) {
+                noteLoss()
+                return false
+            }
             throw CLIError(
                 failure: "it was left as it is",
                 cause: "its contents could not be copied to the trash: \(error)",
                 fix: "remove the cause, or set \(Trash.retentionSetting) to 0 during the restore"
             )
         }
+    }
+
+    /// Gives the copy's space to the restore.
+    func purge() async throws {
+        let item = try await cluster.metadata().trash.items(of: tenant).last {
+            $0.deletion.kind == .keyspace && $0.deletion.name == original.name
+        }
+        if let item { try await cluster.client().perform(PurgeTrashRequest(id: item.id.number)) }
+        noteLoss()
+    }
+
+    private func noteLoss() {
+        restorer.job.note("keyspace \(original.name): the trash has no room for what is replaced")
     }
 
     private func fill() async throws {

@@ -72,7 +72,8 @@ enum TenantRoutes {
             if try Consent(request).isDryRun {
                 try await caller.client.perform(DryRun(deletion))
                 let description = DescribeTenantRequest(name: deletion.name)
-                return try .plan(LossPlan(deleting: await caller.client.perform(description)))
+                let tenant = try await caller.client.perform(description)
+                return try .plan(LossPlan(deleting: tenant, await caller.recoverability()))
             }
             try await caller.client.perform(deletion)
             return .done

@@ -8,7 +8,7 @@ internal import MartletKeyspaceModel
 internal import MartletNodeClient
 internal import MartletResources
 
-/// Listing, restoring and purging deleted topics and keyspaces.
+/// Listing, restoring and purging deleted topics, keyspaces and tenants.
 enum TrashRoutes {
     private struct Row: Encodable {
         let id: UInt64
@@ -102,7 +102,7 @@ enum TrashRoutes {
 }
 
 extension Caller {
-    /// Whether a topic or keyspace that is deleted now could be restored.
+    /// Whether what is deleted now could be restored.
     func recoverability() async throws -> Recoverability {
         Recoverability(retention: try await refreshed().metadata.trashRetention)
     }

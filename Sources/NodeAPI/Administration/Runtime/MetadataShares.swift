@@ -11,7 +11,7 @@ final class MetadataShares {
     private typealias Usage = (own: Int, total: Int, limit: Int)
 
     private let plane: ControlPlane
-    private let image: MetadataImage
+    private var image: MetadataImage
     private let tenant: TenantRecord
     private var usages: [MetadataResource: Usage] = [:]
     private var reserved: [MetadataResource: Int] = [:]
@@ -32,7 +32,28 @@ final class MetadataShares {
     }
 
     /// Counts what the record adds as pending until ``release()``, or throws if it does not fit.
-    func reserve(for record: ClusterRecord) throws {
+    ///
+    /// - Returns: The items that must be purged from the trash before the record is proposed.
+    func reserve(for record: ClusterRecord, in room: TrashRoom) throws -> [TrashItem] {
+        let items = room.items(toPurgeFor: record) { image in
+            (self.image, usages) = (image, [:])
+            defer { (self.image, usages) = (room.image, [:]) }
+            do {
+                _ = try checkedGrowth(by: record)
+                return true
+            } catch {
+                // A request that only has to wait is no reason to purge anything.
+                return OperationError(thrown: error).message == OperationError.throttled.message
+            }
+        }
+        if !items.isEmpty { (image, usages) = (room.image.purging(items[...]), [:]) }
+        let growth = try checkedGrowth(by: record)
+        reserved.merge(growth, uniquingKeysWith: +)
+        plane.pendingGrowth[tenant.id, default: [:]].merge(growth, uniquingKeysWith: +)
+        return items
+    }
+
+    private func checkedGrowth(by record: ClusterRecord) throws -> [MetadataResource: Int] {
         var growth = self.growth(by: record).filter { $0.value > 0 }
         if hasShare {
             growth[.changes] = 1
@@ -45,8 +66,7 @@ final class MetadataShares {
                 if let amount = growth[memory.resource] { try check(amount, fitsIn: memory) }
             }
         }
-        reserved.merge(growth, uniquingKeysWith: +)
-        plane.pendingGrowth[tenant.id, default: [:]].merge(growth, uniquingKeysWith: +)
+        return growth
     }
 
     func release() {

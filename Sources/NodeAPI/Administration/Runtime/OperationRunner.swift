@@ -114,15 +114,17 @@ extension OperationRunner {
             awaitAllShards { completion(results) }
         }
         var isProposing = false
+        var room = rights.flatMap { rights in shard.metadata.map { TrashRoom($0, of: rights) } }
         for (slot, planned) in plans.enumerated() {
             do {
                 let plan = try planned.get()
                 if isThrottled, plan.record != nil { throw OperationError.throttled }
-                if let record = plan.record { try shares?.reserve(for: record) }
+                let purges = try plan.record.flatMap { try room?.reserve(for: $0, within: shares) }
                 guard let record = plan.record, !plan.isDryRun else {
                     results.set(outcome(of: plan, .metadataChanged(.unchanged)), at: slot)
                     continue
                 }
+                for item in purges ?? [] { shard.controlPlane.propose(TrashPurge(item, .creation)) }
                 let pending = waiter { results.set(outcome(of: plan, $0), at: slot) }
                 shard.propose(
                     plan.conditions.isEmpty ? record : .withConditions(plan.conditions, record),

@@ -1,6 +1,8 @@
 internal import MartletController
+internal import MartletGroups
 public import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletSessions
 
 extension CreateTenantRequest: AdminOperation {
     public var action: String { "CreateTenant" }
@@ -83,7 +85,15 @@ extension DeleteTenantRequest: AdminOperation {
     public func plan(in context: OperationContext) throws -> Plan<TenantSummary> {
         try context.requireClusterAdmin()
         let tenant = try context.tenant(name)
-        return context.plan(.tenantDeleted(tenant.name), of: tenant, [])
+        guard let record = context.trashRecord(.tenant, tenant.name), !tenant.isDefault else {
+            return context.plan(.tenantDeleted(tenant.name), of: tenant, [])
+        }
+        let level = context.node.shard.controlPlane.cluster.commonLevel
+        guard level >= .safeDefaults else {
+            throw OperationError.needs(.safeDefaults, level: level)
+        }
+        let summary = TenantSummary(tenant, in: context.image)
+        return Plan(record, "tenant \(tenant.name)") { _, _ in summary }
     }
 }
 

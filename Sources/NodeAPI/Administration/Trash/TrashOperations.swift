@@ -25,7 +25,7 @@ extension PurgeTrashRequest: AdminOperation {
             throw OperationError.denied("trash item \(id)")
         }
         let (item, summary) = try context.trashItem(id)
-        return Plan(.trashChanged(.purged(item.id)), item.auditSubject) { _, _ in summary }
+        return Plan(.trashChanged(.purged(item.id)), item.subject) { _, _ in summary }
             .dryRun(dryRun)
     }
 }
@@ -35,6 +35,7 @@ extension RestoreTrashRequest: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<RestoreTrashResponse> {
         let (item, _) = try context.trashItem(id)
+        if item.deletion.kind == .tenant { return try plan(restoringTenant: item, in: context) }
         guard let tenant = context.image.tenancy.owner(of: item.deletion.name) else {
             throw OperationError(.notInTrash(item.id))
         }
@@ -61,12 +62,31 @@ extension RestoreTrashRequest: AdminOperation {
         let details = ["as \(target)"] + (aside.map { ["any other \(target) as \($0)"] } ?? [])
         let wasFree =
             aside.map { !context.image.contains(kind, named: tenant.qualify($0)) } ?? false
-        return Plan(record, item.auditSubject, details) { [dryRun] image, _ in
+        return Plan(record, item.subject, details) { [dryRun] image, _ in
             // A producer may have created the topic since this was planned.
             let isRenamed =
                 dryRun
                 ? isTaken : wasFree && image.contains(kind, named: tenant.qualify(aside ?? ""))
             return RestoreTrashResponse(name: target, renamedExisting: isRenamed ? aside ?? "" : "")
+        }
+        .dryRun(dryRun)
+    }
+
+    private func plan(
+        restoringTenant item: TrashItem,
+        in context: OperationContext
+    ) throws -> Plan<RestoreTrashResponse> {
+        let original = item.deletion.name
+        guard name.isEmpty || name == original, renameExisting.isEmpty else {
+            throw OperationError(
+                .invalid,
+                "a tenant keeps its name, which its logins contain; restore it without a new name"
+            )
+        }
+        let change = TrashChange.restored(item.id, name: original, existingName: nil)
+        try context.preview(.trashChanged(change))
+        return Plan(.trashChanged(change), item.subject) { _, _ in
+            RestoreTrashResponse(name: original, renamedExisting: "")
         }
         .dryRun(dryRun)
     }
@@ -97,7 +117,7 @@ public struct TrashKeyspaceCopy: AdminOperation {
 }
 
 extension OperationContext {
-    /// The record that moves a topic or keyspace to the trash; nil if deletions are permanent.
+    /// The record that moves a topic, keyspace or tenant to the trash; nil if deletions are permanent.
     func trashRecord(_ kind: TrashItem.Kind, _ name: String) -> ClusterRecord? {
         deletion(kind, name).map { .trashChanged(.deleted($0)) }
     }
@@ -119,7 +139,9 @@ extension OperationContext {
     fileprivate func summary(of item: TrashItem) -> TrashSummary? {
         let deletion = item.deletion
         guard let name = authority.visibleName(of: deletion.name, in: image.tenancy),
-            authority.allows(.describe, deletion.kind.resource(name))
+            deletion.kind == .tenant
+                ? authority.isClusterAdmin
+                : authority.allows(.describe, deletion.kind.resource(name))
         else { return nil }
         let (groups, loads) = (image.groups(of: item), node.shard.controlPlane.loads)
         return TrashSummary(
@@ -129,7 +151,7 @@ extension OperationContext {
             deletedMs: deletion.time,
             expiresMs: deletion.deadline,
             isPaused: image.expiryPause(of: item) != nil,
-            partitions: deletion.kind == .topic ? Int64(groups.count) : 0,
+            partitions: Int64(groups.count { image.partition(of: $0) != nil }),
             bytes: groups.reduce(0) { $0 + Int64(loads[$1]?.bytes ?? 0) },
             isNameTaken: image.contains(deletion.kind, named: deletion.name)
         )
@@ -181,8 +203,20 @@ extension OperationContext {
     }
 }
 
-extension TrashItem {
-    fileprivate var auditSubject: String { "\(deletion.kind.name) \(storedName)" }
+extension TrashRoom {
+    init(_ image: MetadataImage, of caller: CallAuthority) {
+        self.init(image, of: caller.identity.tenant, includesTenants: caller.isClusterAdmin)
+    }
+
+    /// Returns the items to purge before the record is proposed, or throws if it exceeds the caller's shares.
+    mutating func reserve(
+        for record: ClusterRecord,
+        within shares: MetadataShares?
+    ) throws -> [TrashItem] {
+        let purges = try shares?.reserve(for: record, in: self) ?? items(toPurgeFor: record)
+        admit(record, purging: purges)
+        return purges
+    }
 }
 
 extension TrashItem.Kind {

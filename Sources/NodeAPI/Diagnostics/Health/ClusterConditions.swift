@@ -58,7 +58,7 @@ struct ClusterConditions: Sendable {
                 .storageQuotas,
                 bytes >= quota ? .critical : .warning,
                 bytes >= quota ? "writes are rejected: \(usage)" : usage,
-                fix: "trim topics, compact keyspaces or purge the trash, or as a cluster admin run "
+                fix: "trim or delete topics, compact keyspaces, or as a cluster admin run "
                     + "'martlet quota set --tenant \(tenant) storage=SIZE'"
             ).about("storage", of: tenant)
         }

@@ -102,7 +102,8 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     case clusterForced, survivorsMerged, forcedRecoveryInterrupted
 
     // The trash.
-    case topicTrashed, topicRestored, topicPurged
+    case topicTrashed, topicRestored, topicPurged, trashPurgedEarly, batchRetriedAcrossRestore
+    case deletedTenantRejected, tenantRestored
 
     // Tenants.
     case tenantKeyWritten, tenantRecordWritten, tenantWatchServed, tenantLongPollServed

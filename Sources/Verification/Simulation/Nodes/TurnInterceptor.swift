@@ -96,6 +96,7 @@ final class TurnInterceptor: SimulationComponent, ShardObserver, Network {
         case .movesStarted(let count, _): mark(.movePlanned, count)
         case .diskPressureChanged(.low, _): mark(.diskPressureLow)
         case .diskPressureChanged(.exhausted, _): mark(.diskPressureExhausted)
+        case .purgedEarly: mark(.trashPurgedEarly)
         case .shard, .peer, .diskPressureChanged: return
         }
     }

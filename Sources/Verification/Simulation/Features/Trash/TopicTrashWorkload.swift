@@ -9,8 +9,9 @@ internal import MartletStreams
 
 /// Writes to topics while they are moved to the trash, restored under either of two names, and purged.
 ///
-/// In the end, a topic must have every acknowledged record unless its purge was requested, and a
-/// purged one must have left no file.
+/// In the end, a topic must have every acknowledged record unless its purge was requested or a
+/// disk was full, and a purged one must have left no file. Every other topic has one idempotent
+/// producer, whose retries must not be stored.
 final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
     private struct Topic {
         let id: TopicID
@@ -18,7 +19,12 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
         let audit: RecordAudit
         /// Nil until a node was seen to have the topic.
         var group: GroupID?
+        var wasDeleted = false
         var mayBePurged = false
+        /// The idempotent producer's next sequence number, which is also the offset that it must get.
+        var sequence: Int32 = 0
+        /// Its unacknowledged batch, and the topic's count of renames when that was first sent.
+        var pending: (source: UInt64, renameCount: UInt64)?
     }
 
     let context: SimulationContext
@@ -51,8 +57,9 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
         switch (item, random.below(20)) {
         case (nil, 0...1):
             mark(.topicTrashed)
+            topics[index].wasDeleted = true
             propose(.deleted(TrashItem.Deletion(.topic, record.name, at: 0, until: .max)), on: node)
-        case (nil, _): produce(to: index, named: record.name)
+        case (nil, _): produce(to: index, record)
         case (let item?, 0):
             topics[index].mayBePurged = true
             propose(.purged(item.id), on: node)
@@ -76,23 +83,46 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
         node.process?.home.call { $0.propose(.trashChanged(change)) }
     }
 
-    private func produce(to index: Int, named name: String) {
-        let source = UInt64(destinations.count)
-        destinations.append(index)
+    private func produce(to index: Int, _ record: TopicRecord) {
+        let source = topics[index].pending?.source ?? UInt64(destinations.count)
+        if source == destinations.count { destinations.append(index) }
         var label = ByteWriter(capacity: 16)
         label.integer(source)
         label.integer(UInt64(0))
         var builder = BatchBuilder()
+        if index.isMultiple(of: 2) {
+            let first = topics[index].pending?.renameCount ?? record.renameCount
+            if first < record.renameCount { mark(.batchRetriedAcrossRestore) }
+            topics[index].pending = (source, first)
+            builder.sign(ProducerID(7), ProducerEpoch(0), baseSequence: topics[index].sequence)
+        }
         builder.add(key: nil, value: label.slice, timestamp: 1_000)
-        let request = StreamsRequest.produce(Self.partition(of: name), builder.batch)
+        let request = StreamsRequest.produce(Self.partition(of: record.name), builder.batch)
         producer.send([StreamsCall(number: source, request: request, mayRepeat: false)]) { [self] in
             guard case .produced(let result) = $1, result.errorCode == .none else { return }
-            mark(.recordsAcknowledged)
-            try topics[destinations[Int($0)]].audit.expect(
-                .records(source: $0, first: 0, isTransactional: false),
-                at: Offset(result.baseOffset)
-            )
+            try acknowledge($0, at: Offset(result.baseOffset))
         }
+    }
+
+    private func acknowledge(_ source: UInt64, at offset: Offset) throws(Violation) {
+        let index = destinations[Int(source)]
+        if index.isMultiple(of: 2) {
+            // Dropping some responses leaves written batches to be retried after a restore.
+            guard topics[index].pending?.source == source, random.happens(permille: 600) else {
+                return
+            }
+            guard offset.number == topics[index].sequence else {
+                let batch = "batch \(topics[index].sequence) of \(topics[index].name)"
+                throw Violation(.recordDurability, "\(batch) is at offset \(offset)")
+            }
+            topics[index].pending = nil
+            topics[index].sequence += 1
+        }
+        mark(.recordsAcknowledged)
+        try topics[index].audit.expect(
+            .records(source: source, first: 0, isTransactional: false),
+            at: offset
+        )
     }
 
     func assistRecovery() {
@@ -130,7 +160,9 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
     }
 
     private func isPurged(_ topic: Topic) -> Bool {
-        topic.mayBePurged
+        let fullDisk: [CoverageProbe] = [.diskPressureLow, .diskPressureExhausted]
+        let wasFull = context.marks.contains { fullDisk.contains($0.mark) && $0.count > 0 }
+        return (topic.mayBePurged || topic.wasDeleted && wasFull)
             && network.cluster.leaderMetadata?.topics.contains { $0.id == topic.id } == false
     }
 

@@ -138,10 +138,11 @@ final class TenantChecker: SimulationComponent {
         observe(request.node)
         let oldest = request.known.version
         return (oldest...max(oldest, newestVersions[request.node.id] ?? 0)).map { version in
-            guard let tenancy = versions[version], tenancy.requiresAuthentication,
-                let tenant = tenancy[name: request.user.tenant]
-            else { return nil }
-            return Self.denials(of: request, in: tenant)
+            guard let tenancy = versions[version], tenancy.requiresAuthentication else {
+                return nil
+            }
+            if tenancy.deleted[key: request.user.tenant] != nil { return [.deletedTenantRejected] }
+            return tenancy[name: request.user.tenant].map { Self.denials(of: request, in: $0) }
         }
     }
 

@@ -6,7 +6,7 @@ internal import MartletModel
 
 /// Secures the cluster, creates tenants, and keeps changing their access while their users work.
 ///
-/// It suspends tenants, changes ACLs and groups, revokes tokens and deletes users, by proposing the
+/// It suspends, deletes and restores tenants, changes ACLs and groups, revokes tokens and deletes users, by proposing the
 /// records on the control group's leader.
 final class TenantsWorkload: SimulationComponent, Workload, TurnObserver {
     static let tenants = [TenantName.ofDefault, "acme", "globex"]
@@ -67,6 +67,13 @@ final class TenantsWorkload: SimulationComponent, Workload, TurnObserver {
         if records.isEmpty, let tenant = image.tenancy[name: random.pick(Self.tenants)] {
             let isRestored = !isFaulty || random.happens(permille: 350)
             records = (isRestored ? restore(tenant) : restrict(tenant)).map { .tenancyChanged($0) }
+            // A full disk would purge the tenant, whose users would then be strangers to its successor.
+            if !isRestored, !tenant.isDefault, !options.has(.diskFull), !options.has(.spaceErrors),
+                random.happens(permille: 150)
+            {
+                let deletion = TrashItem.Deletion(.tenant, tenant.name, at: 0, until: .max)
+                records = [.trashChanged(.deleted(deletion))]
+            }
         }
         for record in records {
             log("node \(leader.id) proposes \(record)")
@@ -77,6 +84,10 @@ final class TenantsWorkload: SimulationComponent, Workload, TurnObserver {
     private func missingRecords(in image: MetadataImage) -> [ClusterRecord] {
         guard image.tenancy.requiresAuthentication else {
             return [.tenancyChanged(.authenticationSet(isRequired: true, admins: ["root"]))]
+        }
+        if let item = image.trash.items.first {
+            mark(.tenantRestored)
+            return [.trashChanged(.restored(item.id, name: item.deletion.name, existingName: nil))]
         }
         let tenants = Self.tenants.filter { image.tenancy[name: $0] == nil }
         guard tenants.isEmpty else {

@@ -13,7 +13,7 @@ import { column, controlsColumn, numberColumn } from "../../ui/table.js";
 export function trashPage({ signal }) {
   const list = pagedList({
     signal,
-    label: "Deleted topics and keyspaces",
+    label: "Deleted topics, keyspaces and tenants",
     load: (query, signal) => api.get("/trash", query, signal),
     columns: [
       column("Name", (item) => [item.name, item.name_taken && [" ", badge("warn", "Name taken")]]),
@@ -28,7 +28,7 @@ export function trashPage({ signal }) {
       ]),
     ],
     empty: () => emptyState("The trash is empty",
-      "Deleted topics and keyspaces are kept only if the cluster sets trash.retention.ms.", "trash"),
+      "Deleted topics, keyspaces and tenants are kept here for trash.retention.ms.", "trash"),
   });
   return [pageHeader({ title: "Trash" }), list.element];
 }
@@ -42,7 +42,7 @@ function restore(item, onRestored) {
   formDialog({
     title: `Restore ${item.kind}`,
     action: "Restore",
-    fields: [
+    fields: item.kind === "tenant" ? [consent.element] : [
       field("Restore as", name),
       field(`Rename the existing ${item.kind} to`, existing,
         "Needed if the name is taken. Both keep their data."),

@@ -1,0 +1,137 @@
+public import MartletModel
+
+/// An item that is to leave the trash without a request, and why.
+public struct TrashPurge: Sendable, Equatable {
+    /// The raw values are what the audit log and the node's log show.
+    public enum Reason: String, Sendable {
+        case deadline = "its time is up"
+        case itemLimit = "the tenant's trash is full"
+        case storageQuota = "the tenant's storage quota is used up"
+        case disk = "a node's disk is full"
+        case memory = "a node's memory for keys is full"
+        case creation = "a creation needs its place"
+        case nodeRemoval = "it is lost with a node that is being removed"
+    }
+
+    public let item: TrashItem
+    public let reason: Reason
+
+    public init(_ item: TrashItem, _ reason: Reason) {
+        self.item = item
+        self.reason = reason
+    }
+}
+
+/// Chooses the items that leave the trash early, so that it blocks neither writes nor a removal (ADR 96).
+///
+/// Every rule takes a tenant's oldest items first, and none that a pause protects.
+public struct TrashPressure {
+    /// One round frees an eighth of a tenant's trash on a full node, which then measures again.
+    private static let rounds = 8
+
+    private let image: MetadataImage
+    private let sizes: [GroupID: Int]
+
+    /// The items that no pause protects, oldest first.
+    private let items: [TrashItem]
+
+    /// `sizes` has the reported bytes of groups.
+    public init(_ image: MetadataImage, sizes: [GroupID: Int]) {
+        self.image = image
+        self.sizes = sizes
+        items = image.trash.items.filter { image.expiryPause(of: $0) == nil }
+    }
+
+    /// Each item at most once; `lacksMemory` tells whether a keyspace's tenant has used its share of a node.
+    public func purges(
+        fullNodes: [NodeID],
+        downNodes: [NodeID],
+        lacksMemory: (GroupID) -> Bool
+    ) -> [TrashPurge] {
+        var purges = stranded(down: downNodes).map { TrashPurge($0, .nodeRemoval) }
+        let byTenant = Dictionary(grouping: items) { image.payer(of: $0.ownedName) }
+        let tenants = byTenant.keys.sorted()
+        for tenant in tenants {
+            let own = byTenant[tenant] ?? []
+            purges += beyondItemLimit(own, of: tenant).map { TrashPurge($0, .itemLimit) }
+            purges += beyondQuota(own, of: tenant).map { TrashPurge($0, .storageQuota) }
+            purges += round(of: own, counting: lacksMemory).map { TrashPurge($0, .memory) }
+        }
+        for node in fullNodes {
+            // The largest trash pays, so that a tenant which deletes a lot does not evict the others' items.
+            let isHeld = { holds(node, $0) }
+            let trashes = tenants.map { byTenant[$0] ?? [] }
+            let held = trashes.map { bytes(of: $0, counting: isHeld) }
+            guard let largest = held.max().flatMap(held.firstIndex) else { continue }
+            purges += round(of: trashes[largest], counting: isHeld).map { TrashPurge($0, .disk) }
+        }
+        var seen: Set<TrashID> = []
+        return purges.filter { seen.insert($0.item.id).inserted }
+    }
+
+    private func beyondItemLimit(_ own: [TrashItem], of id: TenantID) -> ArraySlice<TrashItem> {
+        let count = image.tenancy[id].map(image.trash.count(of:)) ?? 0
+        return own.prefix(max(0, count - Limits.trashItemsOfTenantMax))
+    }
+
+    private func beyondQuota(_ own: [TrashItem], of id: TenantID) -> [TrashItem] {
+        guard let tenant = image.tenancy[id], let quota = tenant.quotas[.storageBytes] else {
+            return []
+        }
+        let counted = image.groups(of: tenant).filter { group in
+            image.partition(of: group).map { !SystemTopic.isReserved($0.topic.name) } ?? true
+        }
+        let used = counted.reduce(0) { $0 + size(of: $1) }
+        return oldest(own, freeing: used - Int(clamping: quota)) { _ in true }
+    }
+
+    /// The topics and keyspaces that a member which is down and leaving can never hand over.
+    private func stranded(down: [NodeID]) -> [TrashItem] {
+        let lost = Set(
+            image.leavingMembers.filter { down.contains($0.id) }
+                .flatMap { image.placedGroups(on: $0.id) }
+                .filter { !image.hasMajority($0, down: down) }.map(\.group)
+        )
+        guard !lost.isEmpty else { return [] }
+        return items.filter {
+            $0.deletion.kind != .tenant && image.groups(of: $0).contains(where: lost.contains)
+        }
+    }
+
+    private func round(of own: [TrashItem], counting counts: (GroupID) -> Bool) -> [TrashItem] {
+        oldest(
+            own,
+            freeing: max(1, bytes(of: own, counting: counts) / Self.rounds),
+            counting: counts
+        )
+    }
+
+    /// Items that would free nothing are passed over.
+    private func oldest(
+        _ own: [TrashItem],
+        freeing needed: Int,
+        counting counts: (GroupID) -> Bool
+    ) -> [TrashItem] {
+        var (chosen, rest) = ([TrashItem](), needed)
+        for item in own where rest > 0 {
+            let freed = bytes(of: [item], counting: counts)
+            if freed > 0 { chosen.append(item) }
+            rest -= freed
+        }
+        return chosen
+    }
+
+    private func bytes(of items: [TrashItem], counting counts: (GroupID) -> Bool) -> Int {
+        items.flatMap(image.groups(of:)).filter(counts).reduce(0) { $0 + size(of: $1) }
+    }
+
+    /// The cap keeps a peer's absurd report from overflowing the sums.
+    private func size(of group: GroupID) -> Int { min(sizes[group] ?? 0, 1 << 42) }
+
+    private func holds(_ node: NodeID, _ group: GroupID) -> Bool {
+        if let (topic, index) = image.partition(of: group) {
+            return topic.partitions[index].holders.contains(node)
+        }
+        return image.keyspace(of: group).map { $0.placed?.holders.contains(node) ?? true } ?? false
+    }
+}
