@@ -104,6 +104,8 @@ def few_partitions(checks):
         client("read")
 
         client("drop")
+        subprocess.run([MARTLET, "trash", "purge", "--all", "--yes", "--endpoints", first.etcd],
+                       check=True, capture_output=True, timeout=SECONDS)
         checks.check("segments: what was dropped leaves no files",
                      wait_until(lambda: not any(segments(node) for node in cluster.nodes), 60),
                      [len(segments(node)) for node in cluster.nodes])

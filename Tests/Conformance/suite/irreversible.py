@@ -29,7 +29,6 @@ QUEUE = "martlet queue reset NAME --topic kept --to earliest"
 TENANT = "martlet tenant create NAME --admin alice"
 USER = "echo secret | martlet user create NAME --iterations 4096"
 FLAGS = '{"flags": {"a": {"state": "ENABLED", "variants": {"on": true}, "defaultVariant": "on"}}}'
-TRASH = "trash.retention.ms"
 RETENTION = "martlet cluster config set log.retention.hours=9999"
 
 CASES = {
@@ -106,7 +105,7 @@ CASES = {
         "martlet kv get NAME",
     ),
     "trash purge": Case(
-        f"martlet cluster config set {TRASH}=3600000 && {TOPIC} && martlet topic delete NAME",
+        f"{TOPIC} && martlet topic delete NAME",
         "NAME",
         "martlet trash list",
     ),

@@ -60,6 +60,7 @@ def test_the_autoscaler_follows_the_records_and_removes_a_node_only_when_that_is
             kube.kubectl("cordon", "--selector=kubernetes.io/os")
             cluster.kubectl("delete", "pod", "main-1")
             cluster.cli("topic", "delete", "ballast", "--yes", "--timeout", 30)
+            cluster.cli("trash", "purge", "ballast", "--yes", "--timeout", 30)
             wait_for_request(3)
             cluster.resource.wait_for("ScalingDown", "waiting to remove main-3: main-1")
             wait_for_progress()

@@ -233,7 +233,6 @@ def test_no_identifier_from_during_a_replace_is_reused(site, tmp_path):
 @pytest.mark.long
 def test_no_identifier_is_reused_around_the_trash(make_cluster):
     cluster = make_cluster(1, flags=OPEN)
-    cluster.cli("cluster", "config", "set", "trash.retention.ms=1h")
     seen = service_identifiers(cluster)
     for words in (
         "keyspace drop {0} --yes",

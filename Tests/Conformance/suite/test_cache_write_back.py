@@ -111,6 +111,7 @@ def test_a_removal_waits_for_writes_that_cannot_be_flushed(make_cluster, remedy)
     assert None not in read(cluster, keys)
     if remedy == "drop":
         cluster.cli("keyspace", "drop", "full", "--yes")
+        cluster.cli("trash", "purge", "full", "--yes")
     else:
         cluster.cli("cluster", "remove", node.name, "--yes", "--force")
     node.process.wait(60)
@@ -183,7 +184,6 @@ def test_delayed_writes_do_not_reach_a_keyspace_that_has_replaced_theirs(single,
 @pytest.mark.long
 def test_delayed_writes_return_from_the_trash_with_their_keyspace(make_cluster):
     cluster = start(make_cluster, 1)
-    run(cluster.binary, "cluster", "config", "set", "trash.retention.ms=3d", "--endpoints", cluster.bootstrap)
     cluster.cli("keyspace", "create", "dropped")
     back(cluster, "views:", "write-back", "dropped", delay_ms=60_000)
     assert caches(cluster)[0].set("views:a", "delayed")

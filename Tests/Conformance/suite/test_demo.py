@@ -94,7 +94,7 @@ def test_a_secured_demo_fills_every_page_of_the_console(base_port, tmp_path):
             expect(console.rows("Tenants")).to_have_count(3)
             for link in console.page.get_by_role("navigation", name="Main").get_by_role("link").all():
                 console.open(page := link.get_attribute("href")[1:])
-                # The trash is off by default, and the demo deletes nothing.
+                # The demo deletes nothing.
                 content = ":text('The trash is empty')" if page == "/trash" else "tbody tr, .checks li"
                 expect(console.main.locator(content).first).to_be_visible()
                 assert console.accessibility_violations() == []

@@ -386,6 +386,7 @@ def test_a_restore_keeps_policies_and_only_running_instances(tenants, api, app, 
         wait_until(lambda: "registered instance" in process.log, "the registration")
         backup_id = json.loads(backup("create"))["id"]
         tenants.admin.cli("tenant", "delete", "acme", "--yes")
+        tenants.admin.cli("trash", "purge", "acme", "--yes")
         backup("restore", backup_id, "--tenant", "acme")
         listed = wait_until(lambda: instances(api, "app-kept"), "a new registration", ignore=APIError)
     assert list(listed) == ["live"]

@@ -83,6 +83,7 @@ def test_one_small_disk_with_a_node_down(make_cluster, free_space):
     assert len(consume(cluster, "big")) >= acknowledged
     free_space(cluster, "big")
     assert_recovers(cluster, small)
+    assert any("from the trash" in node.log for node in cluster.nodes) == (free_space is delete_topic)
 
 
 def test_key_writes_reuse_the_reserve(make_cluster):

@@ -113,13 +113,6 @@ def owner(tenants, tenant):
     AdminAPI.of(tenants.admin).status("DELETE", f"tenants/{tenant}")
 
 
-@pytest.fixture
-def trash(tenants):
-    tenants.admin.cli("cluster", "config", "set", "trash.retention.ms=1h")
-    yield
-    tenants.admin.cli("cluster", "config", "unset", "trash.retention.ms")
-
-
 def test_a_prefix_is_created_backed_up_removed_and_restored(make_cluster):
     cluster = start_open(make_cluster(1, start=False))
     api, cache = api_of(cluster), cache_of(cluster.nodes[0])
@@ -208,7 +201,6 @@ def test_invalid_rules_are_restored_and_trashed_ones_guarded(make_cluster):
     cluster.cli("backup", "restore", "latest", "--keyspace", "__martlet_cache", "--replace", "--yes")
     assert [(each.key, each.value) for each in etcd.prefix(b"prefixes/")] == [(b"prefixes/b:", b"{")]
 
-    cluster.cli("cluster", "config", "set", "trash.retention.ms=1d")
     api.put("cache/prefix", {"mode": "durable", "partitions": 1}, prefix="orders:")
     cluster.cli("keyspace", "drop", partitions(api)[0]["name"], "--yes", "--accept", "durable-data")
     assert_rules_are_read_only(api, etcd)
@@ -282,7 +274,7 @@ def contains(path, text):
 
 
 @long
-def test_a_rejected_request_leaves_nothing(tenants, tenant, owner, trash):
+def test_a_rejected_request_leaves_nothing(tenants, tenant, owner):
     api = AdminAPI.of(owner)
     tenants.admin.cli("quota", "set", "--tenant", tenant, "keyspaces=8")
     cache_cli(owner, "prefix", "set", "user:", "--mode", "write-through")
@@ -366,11 +358,11 @@ def test_a_full_tenant_reads_deletes_and_removes(tenants, tenant, owner):
 
 
 @long
-def test_the_trash_gives_a_prefix_back(owner, trash):
+def test_the_trash_gives_a_prefix_back(owner):
     cache, first = client(owner), make_durable(owner, "--clearable", "--leader-region", "eu")
     fill(cache)
     backed = ("prefix", "set", "orders:", "--mode", "write-through")
-    assert "restored from the trash for 1 hour" in refusal(cache_cli(owner, *backed, check=False))
+    assert "restored from the trash for 1 day" in refusal(cache_cli(owner, *backed, check=False))
     cache_cli(owner, *backed, *ACCEPT)
     assert cache.get("orders:1") is None
     assert json.loads(cache_cli(owner, "prefix", "restore", "orders:", "-o", "json").stdout) == first
@@ -393,7 +385,7 @@ def test_the_trash_gives_a_prefix_back(owner, trash):
 
 
 @long
-def test_older_rules_do_not_replace_newer_ones_silently(owner, trash):
+def test_older_rules_do_not_replace_newer_ones_silently(owner):
     make_durable(owner)
     owner.cli("keyspace", "drop", "__martlet_cache", *ACCEPT)
     make_durable(owner)
@@ -433,7 +425,7 @@ def test_dropped_keyspaces_are_named_and_never_replaced_silently(owner):
 
 
 @long
-def test_restores_in_place_by_prefix_and_as_another_tenant(tenants, tenant, owner, trash):
+def test_restores_in_place_by_prefix_and_as_another_tenant(tenants, tenant, owner):
     def restore(*flags, **options):
         return admin_cli(tenants.admin, "backup", "restore", backup, "--tenant", tenant, *flags, **options)
 

@@ -23,6 +23,7 @@ def delete_topic(cluster, name, secret):
     produce(cluster, create_topic(cluster, name), [secret])
     yield
     cluster.cli("topic", "delete", name, "--yes")
+    cluster.cli("trash", "purge", name, "--yes")
     yield
 
 
@@ -108,20 +109,11 @@ def drop_keyspace(cluster, name, secret):
     keyspace(cluster, name).put(b"key", secret)
     yield
     cluster.cli("keyspace", "drop", name, "--yes")
-    yield
-
-
-def purge_trash(cluster, name, secret):
-    produce(cluster, create_topic(cluster, name), [secret])
-    cluster.cli("cluster", "config", "set", "trash.retention.ms=1d")
-    cluster.cli("topic", "delete", name, "--yes")
-    cluster.cli("cluster", "config", "set", "trash.retention.ms=0", "--yes")
-    yield
     cluster.cli("trash", "purge", name, "--yes")
     yield
 
 
-WAYS = [delete_topic, trim_batches, trim_within_a_batch, expire_records, compact_topic, purge_trash]
+WAYS = [delete_topic, trim_batches, trim_within_a_batch, expire_records, compact_topic]
 WAYS += [delete_key, overwrite_key, revoke_lease, expire_lease, drop_keyspace]
 
 
@@ -254,6 +246,7 @@ def test_a_deleted_tenant(make_cluster):
     wait_for_a_whole_pass(cluster)
     wait_until(lambda: search(cluster, secrets).keys() == secrets.keys(), "the search to find live data")
     tenants.admin.cli("tenant", "delete", "acme", "--yes")
+    tenants.admin.cli("trash", "purge", "acme", "--yes")
     wait_for_a_whole_pass(cluster)
     assert search(cluster, secrets) == {}
 
@@ -289,6 +282,7 @@ def test_files_that_are_moved_away_and_back_lose_nothing_and_are_erased(make_clu
     for number, path in enumerate(files):
         path.rename(tmp_path / f"moved-{number}")
     cluster.cli("topic", "delete", "deleted", "--yes")
+    cluster.cli("trash", "purge", "deleted", "--yes")
     wait_until(lambda: all("records are lost" in node.log for node in cluster.nodes), "the loss", 120)
     for number, path in enumerate(files):
         (tmp_path / f"moved-{number}").rename(path)
@@ -334,6 +328,7 @@ def test_btrfs_frees_a_deleted_topic_beside_a_slow_one(btrfs, make_cluster):
         produce(cluster, "slow", [record])
     before = used_bytes(btrfs)
     cluster.cli("topic", "delete", "busy", "--yes")
+    cluster.cli("trash", "purge", "busy", "--yes")
     wait_until(lambda: used_bytes(btrfs) < before - 40 * MIB, "space to be freed")
     kill_and_start(cluster)
     assert values(cluster, "slow") == slow

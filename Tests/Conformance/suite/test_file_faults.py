@@ -343,6 +343,7 @@ def deletion(site):
     before = sum(path.stat().st_blocks for path in files)
     yield
     site.ask("topic", "delete", "doomed", "--yes")
+    site.ask("trash", "purge", "--all", "--yes")
     site.wait_for(lambda: sum(path.stat().st_blocks for path in files if path.exists()) < before, "holes")
 
 

@@ -89,6 +89,7 @@ def test_a_group_that_is_damaged_on_all_nodes(make_cluster):
     assert "damaged-data.md" in check["fix"]
     expect(cluster, "replication", "critical", "n1 has 1 damaged replica")
     cluster.cli("keyspace", "drop", "lost", "--yes")
+    cluster.cli("trash", "purge", "lost", "--yes")
     expect(cluster, "replication", "ok")
     assert "no leader" not in problem(cluster, "integrity")["finding"]
 
@@ -224,6 +225,7 @@ def test_a_process_near_its_memory_limit(make_cluster):
         cluster.cli("topic", "create", "wide", "--partitions", "4000")
         assert "add memory" in expect(cluster, "memory", "warning", "the process uses", before=connect)["fix"]
     cluster.cli("topic", "delete", "wide", "--yes")
+    cluster.cli("trash", "purge", "wide", "--yes")
     node.flags = ["--memory", "1GiB"]
     node.restart()
     expect(cluster, "memory", "ok")
@@ -377,6 +379,7 @@ def test_the_replica_limit(make_cluster):
     cluster.cli("topic", "create", "wide", "--partitions", "3300")
     expect(cluster, "replica-limit", "warning", "of 4096")
     cluster.cli("topic", "delete", "wide", "--yes")
+    cluster.cli("trash", "purge", "wide", "--yes")
     expect(cluster, "replica-limit", "ok")
 
 

@@ -71,9 +71,11 @@ def test_batches_are_written_once_and_freed_by_topic(make_cluster, kind):
     files = [path.name for path in find_paths(node.data, "records-*")]
     before = sum(allocated(node, name) for name in files)
     cluster.cli("topic", "delete", "deleted", "--yes")
+    cluster.cli("trash", "purge", "deleted", "--yes")
     wait_until(lambda: sum(allocated(node, name) for name in files) < before * 0.7, "holes")
     assert values(cluster, "kept") == RECORDS
     cluster.cli("topic", "delete", "kept", "--yes")
+    cluster.cli("trash", "purge", "kept", "--yes")
     wait_until(lambda: not find_paths(node.data, "records-*"), "the files to be deleted")
     assert "corrupt" not in node.log
 
@@ -96,6 +98,7 @@ def test_holes_wait_for_the_batches_that_a_socket_holds(make_cluster):
         connection.send(FetchRequest(version=11, replica_id=-1, topics=[wanted]))
         assert select.select([connection.socket], [], [], 60)[0]
         cluster.cli("topic", "delete", "deleted", "--yes")
+        cluster.cli("trash", "purge", "deleted", "--yes")
         wait_until(lambda: copies(later) == 1, "holes in a later file")
         # Elsewhere the batch is copied to the socket.
         if run("stat", "--file-system", "--format=%t", node.data).stdout.strip() in ("ef53", "58465342"):
@@ -136,6 +139,7 @@ def test_a_corrupt_reference_does_not_pin_other_files(make_cluster):
         file.write(b"rot")
     node.start()
     cluster.cli("topic", "delete", "deleted", "--yes")
+    cluster.cli("trash", "purge", "deleted", "--yes")
     wait_until(lambda: not oldest.exists(), "the file to be deleted")
 
 

@@ -138,6 +138,7 @@ def test_groups_on_other_nodes_are_reported_and_a_leftover_flag_is_harmless(make
     with pytest.raises(grpc.RpcError):
         cluster.etcd(survivor, "far").kv.Range(rpc.RangeRequest(key=b"key"), timeout=2)
     cluster.cli("keyspace", "drop", "far", "--yes")
+    cluster.cli("trash", "purge", "far", "--yes")
     found = [outcome for name, outcome in outcomes(survivor).items() if name.startswith("coordinator")]
     assert set(found) == {"recovered", "recreated"}
     assert {committed_offset(cluster, group, "orders") for group in groups} == {1, None}

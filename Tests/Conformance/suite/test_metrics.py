@@ -294,6 +294,7 @@ def test_names_beyond_the_limit_share_a_series_that_never_falls(make_cluster):
     cluster.cli("group", "delete", "gone", "--yes")
     for topic in ("first", "fourth"):
         cluster.cli("topic", "delete", topic, "--yes")
+        cluster.cli("trash", "purge", topic, "--yes")
     produce(cluster, "third", [b"v"])
     assert counts() == {"second": 2, "third": 1, OTHER: 7}
     assert not re.search('"gone"|"first"', node.get("/metrics")[1])

@@ -57,6 +57,7 @@ def test_a_restore_keeps_names(tenants):
         admin.raw_kafka().call_bytes(49, 0, body)
     created = root.cli("backup", "create", "-o", "json", role="http-tls")
     root.cli("tenant", "delete", "two", "--yes")
+    root.cli("trash", "purge", "two", "--yes")
     root.cli("backup", "restore", json.loads(created.stdout)["id"], "--tenant", "two", role="http-tls")
     found = api.get("tenants/two")
     users = [acl["user"] for acl in AdminAPI.of(admin).items("acls")]

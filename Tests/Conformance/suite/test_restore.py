@@ -152,6 +152,7 @@ def test_a_dry_run_names_every_access_change(tenants, root):
     root.cli("tenant", "suspend", "gone")
     command = ["restore", backup(root, "create")["id"], "--tenant", "gone"]
     root.cli("tenant", "delete", "gone", "--yes")
+    root.cli("trash", "purge", "gone", "--yes")
     for flags in (["--dry-run"], []):
         assert backup(root, *command, *flags)["access_changes"] == [
             "create tenant gone",

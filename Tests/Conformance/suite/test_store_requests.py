@@ -139,6 +139,7 @@ class Site:
         del self.records[name]
         yield
         self.cluster.cli("topic", "delete", name, "--yes")
+        self.cluster.cli("trash", "purge", name, "--yes")
         self.wait(lambda: not segments() & added, "the deletion")
 
     def backup(self):

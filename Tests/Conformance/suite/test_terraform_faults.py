@@ -125,6 +125,7 @@ def test_each_type_suggests_an_import_that_leaves_an_empty_plan(tenants, tofu, w
 
     # Everything is created again after its tenant was deleted outside.
     AdminAPI.of(tenants.root).delete("tenants/twice")
+    tenants.root.cli("trash", "purge", "twice", "--yes")
     assert list(first.actions().values()) == ["create"] * len(resources)
     assert first.apply(code=1).count("Cannot create") == len(resources)
     assert AdminAPI.of(tenants.root).items("users", search="twice") == []

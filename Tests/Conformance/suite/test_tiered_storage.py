@@ -210,5 +210,6 @@ def test_deletion_removes_the_objects(tiered, s3):
     admin = AdminClient(acme.kafka_config())
     admin.delete_topics(["events"])["events"].result(60)
     tiered.tenants.admin.cli("tenant", "delete", "acme", "--yes")
+    tiered.tenants.admin.cli("trash", "purge", "acme", "--yes")
     wait_until(lambda: not objects(s3), "all objects to go", timeout=120)
     assert s3.get(FOREIGN) == b"another cluster's"

@@ -57,6 +57,7 @@ def test_a_deleted_topic_is_recovered_by_another_cluster(make_cluster, store):
     write_transactions(old)
     wait_until(lambda: local_start(old, "transactions") == 6, "the upload")
     old.cli("topic", "delete", "transactions", "--yes")
+    old.cli("trash", "purge", "transactions", "--yes")
     wait_until(lambda: find_paths(store, "deleted"), "the grace period to begin")
     part = min(find_paths(store, "*.0"))
     sound = part.read_bytes()
@@ -198,6 +199,7 @@ def test_a_rewrap_covers_deleted_topics_and_former_histories(make_cluster, store
         wait_until(lambda name=topic: create_topic(cluster, name, config=TIERED), ignore=KafkaException)
         tier(cluster, topic, [b"card"], 1)
     cluster.cli("topic", "delete", "deleted", "--yes")
+    cluster.cli("trash", "purge", "deleted", "--yes")
     lost.kill()
     node.stop()
     former = status(store, key, old)["topics"][0]["source"].rpartition("/")[0]

@@ -1,7 +1,8 @@
-"""Deleted topics and keyspaces stay recoverable, on three secured nodes of which one is down (ADR 96)."""
+"""Deletions stay recoverable, on three secured nodes of which one is down (ADR 96)."""
 
 import itertools
 import json
+import os
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -9,20 +10,25 @@ from contextlib import closing, contextmanager
 
 import grpc
 import pytest
-from confluent_kafka import Consumer, KafkaException, Producer
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
 from confluent_kafka.admin import AdminClient
 from playwright.sync_api import expect
 
-from harness import PASSWORD, ROOT, USER, consume, create_topic, produce, rpc, wait_until
+from harness import PASSWORD, ROOT, USER, consume, create_topic, produce, rpc, run, wait_until
 from harness.admin import AdminAPI, console_url, with_admin_api
+from harness.batches import batch, now
 from harness.console import Console, chromium
 from harness.consumers import commit_offset, committed_offset
+from harness.kafka import wait_for_leaders
 from harness.mistakes import Shell
+from harness.raw_produce import batch_frame, produce_once
 from harness.runbook import section, steps
 from harness.share import configure, drain
 from harness.tiering import TIERED, local_start
 
 RUNBOOK = (ROOT / "docs/operations/deleted.md").read_text()
+# Unlike a large value, a large key stays in memory.
+LARGE_KEY = b"k" * (1 << 20)
 
 
 def keep_for(account, time):
@@ -41,9 +47,7 @@ def values(account, topic):
 @pytest.fixture(scope="module")
 def tenants(make_module_cluster, tmp_path_factory):
     flags = ["--backup-store", tmp_path_factory.mktemp("backups")]
-    tenants = with_admin_api(make_module_cluster(3, secured=True, start=False, flags=flags))
-    keep_for(tenants.admin, "1h")
-    return tenants.degrade()
+    return with_admin_api(make_module_cluster(3, secured=True, start=False, flags=flags)).degrade()
 
 
 @pytest.fixture(scope="module")
@@ -84,12 +88,16 @@ def producing(account, topic, creates=True):
             running.result()
 
 
+def assert_stored_once(stored, acknowledged):
+    assert set(stored) >= set(acknowledged) and len(stored) == len(set(stored))
+
+
 def await_more(acknowledged):
     count = len(acknowledged) + 25
     wait_until(lambda: len(acknowledged) >= count, "the producer to go on")
 
 
-def test_the_runbook_works_while_a_producer_runs(tenants, tmp_path):
+def test_the_runbook_works_while_a_producer_runs(tenants, acme, tmp_path):
     admin, cluster = tenants.admin, tenants.cluster
     (tmp_path / "password").write_text(PASSWORD)
     flags = {"--endpoints": cluster.endpoints, "--cacert": cluster.ca.cert, "--user": USER}
@@ -105,7 +113,7 @@ def test_the_runbook_works_while_a_producer_runs(tenants, tmp_path):
         commit_offset(admin, "billing", "orders", 2)
         backed_up = set(acknowledged)
         shell.run("martlet backup create")
-        assert "for 1 hour" in admin.cli("topic", "delete", "orders", "--dry-run").stderr
+        assert "for 1 day" in admin.cli("topic", "delete", "orders", "--dry-run").stderr
         assert "trash list" in admin.cli("topic", "delete", "orders").stderr
         wait_until(lambda: trash(admin)["orders"]["name_taken"], "the producer to create the topic")
         await_more(acknowledged)
@@ -114,7 +122,7 @@ def test_the_runbook_works_while_a_producer_runs(tenants, tmp_path):
         assert "--rename-existing" in admin.cli("trash", "restore", "orders", check=False).stderr
         assert "123456789" in follow("A topic")
         await_more(acknowledged)
-    assert set(values(admin, "orders")) >= set(acknowledged)
+    assert_stored_once(values(admin, "orders"), acknowledged)
     assert [committed_offset(admin, "billing", topic) for topic in ("orders", "orders-recreated")] == [2, 1]
     follow("From a backup")
     assert set(values(admin, "orders-restored")) >= backed_up
@@ -139,6 +147,12 @@ def test_the_runbook_works_while_a_producer_runs(tenants, tmp_path):
     admin.cli("kv", "del", "config/db")
     follow("Keys", revision)
     assert etcd.get(b"config/db") == b"v"
+
+    acme.etcd().put(b"k", b"v")
+    admin.cli("tenant", "delete", "acme")
+    follow("A tenant")
+    tenants.sync()
+    assert acme.etcd().get(b"k") == b"v"
 
 
 @pytest.mark.long
@@ -191,7 +205,6 @@ def test_a_restore_checks_the_names_that_it_gives(tenants):
 @pytest.mark.long
 def test_a_deleted_keyspace_keeps_its_history(make_cluster):
     cluster = make_cluster(1, flags=["--auto-compaction-retention", "6s"])
-    keep_for(cluster, "1h")
     cluster.cli("keyspace", "create", "held")
     etcd = cluster.etcd(keyspace="held")
     etcd.lease.LeaseGrant(rpc.LeaseGrantRequest(ID=7, TTL=5))
@@ -218,7 +231,92 @@ def test_a_producer_that_saw_its_topic_vanish_loses_no_acknowledged_record(tenan
             assert writer.cli("trash", action, name, check=False).returncode == 77
         acme.cli("trash", "restore", name)
         await_more(acknowledged)
-    assert set(values(acme, name)) >= set(acknowledged)
+    assert_stored_once(values(acme, name), acknowledged)
+
+
+def test_a_restored_topic_tells_a_retry_from_a_reused_sequence_number(tenants, acme, name):
+    started = now()
+
+    def send(producer, sequence, value, timestamp=started):
+        records = batch([(timestamp, None, value)], producer=(producer, 0, sequence))
+        return produce_once(connection, name, records, encode=batch_frame)
+
+    create_topic(acme, name)
+    broker = wait_for_leaders(AdminClient(acme.kafka_config()), name)[0].leader
+    connection = acme.raw_kafka(tenants.cluster.brokers()[broker])
+    assert [send(producer, 0, b"old") for producer in (1, 2, 3)] == [0, 0, 0]
+    acme.cli("topic", "delete", name)
+    acme.cli("trash", "restore", name)
+    tenants.sync()
+    assert [send(1, 0, b"old"), send(1, 1, b"next"), send(2, 0, b"restarted", started + 1)] == [0, 0, 0]
+    assert send(3, 0, b"new") == KafkaError.UNKNOWN_PRODUCER_ID
+    assert values(acme, name) == [b"old"] * 3 + [b"next", b"restarted"]
+
+
+def was_purged(cluster, item, reason):
+    lines = (line for node in cluster.nodes for line in node.log.splitlines())
+    return any("purged an item from the trash" in line and item in line and reason in line for line in lines)
+
+
+@pytest.mark.long
+def test_a_storage_quota_purges_the_oldest_item(tenants):
+    owner = tenants.create_tenant("bounded")
+    tenants.admin.cli("quota", "set", "--tenant", "bounded", "storage=5MiB")
+    for topic in ("old", "new", "live"):
+        produce(owner, create_topic(owner, topic), [os.urandom(500_000) for _ in range(4)])
+        if topic != "live":
+            owner.cli("topic", "delete", topic)
+    wait_until(lambda: was_purged(tenants.cluster, "bounded/old", "storage quota"), "the purge")
+    produce(owner, "live", [b"more"])
+    assert set(trash(owner)) == {"new"}
+
+
+@pytest.mark.long
+def test_the_trash_gives_up_memory_and_replicas(make_cluster):
+    cluster = make_cluster(1, flags=["--memory", "128MiB"])
+    cluster.cli("keyspace", "create", "large")
+    etcd = cluster.etcd(keyspace="large")
+    with pytest.raises(grpc.RpcError, match="space exceeded"):
+        for _ in range(200):
+            etcd.put(LARGE_KEY, b"v")
+    cluster.cli("keyspace", "drop", "large")
+    etcd = cluster.etcd()
+    wait_until(lambda: etcd.put(LARGE_KEY, b"v"), "room", ignore=grpc.RpcError)
+    wait_until(lambda: was_purged(cluster, "large", "memory"), "the log line")
+
+    cluster.cli("topic", "create", "wide", "--partitions", "2100")
+    cluster.cli("topic", "delete", "wide")
+    cluster.cli("topic", "create", "wide", "--partitions", "2100", "--dry-run")
+    assert set(trash(cluster)) == {"wide"}
+    cluster.cli("topic", "create", "wide", "--partitions", "2100")
+    wait_until(lambda: was_purged(cluster, "wide", "a creation"), "the log line")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("mebibytes", [18, 28], ids=["room for two", "room for one"])
+def test_the_copy_of_a_replaced_keyspace_does_not_block_its_restore(make_cluster, tmp_path, mebibytes):
+    cluster = make_cluster(1, flags=["--memory", "128MiB", "--backup-store", tmp_path])
+    etcd, flags = cluster.etcd(), ("--endpoints", cluster.nodes[0].http, "--timeout", 60)
+    for number in range(18):
+        etcd.put(LARGE_KEY + b"%d" % number, b"saved")
+    run(cluster.binary, "backup", "create", *flags)
+    for number in range(18, mebibytes):
+        etcd.put(LARGE_KEY + b"%d" % number, b"later")
+    etcd.put(b"later", b"v")
+    done = run(cluster.binary, "backup", "restore", "latest", "--keyspace", "default", "--replace", *flags)
+    assert "the trash has no room" in done.stdout + done.stderr
+    assert (etcd.get(LARGE_KEY + b"0"), etcd.get(b"later")) == (b"saved", None)
+
+
+@pytest.mark.long
+def test_a_deleted_topic_does_not_block_the_removal_of_a_dead_node(make_cluster):
+    cluster = make_cluster(3)
+    create_topic(cluster, "single", partitions=3, replicas=1)
+    cluster.nodes[2].kill()
+    cluster.wait_for_brokers()
+    cluster.cli("topic", "delete", "single")
+    cluster.cli("cluster", "remove", "n3", "--yes")
+    assert not trash(cluster)
 
 
 @pytest.mark.long
@@ -310,7 +408,7 @@ def test_an_expiry_is_audited(tenants, acme):
         tenants.sync()
         acme.cli("topic", "delete", "brief")
     finally:
-        keep_for(tenants.admin, "1h")
+        keep_for(tenants.admin, "1d")
     audit = AdminAPI.of(tenants.admin)
     wait_until(
         lambda: any(

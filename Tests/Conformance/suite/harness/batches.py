@@ -37,8 +37,11 @@ def _sized(data):
     return _varint(-1) if data is None else _varint(len(data)) + data
 
 
-def batch(records, compression="uncompressed", max_timestamp=None, compress=None):
-    """Encode (timestamp, key, value) triples. `compress` replaces the codec's own encoder."""
+def batch(records, compression="uncompressed", max_timestamp=None, compress=None, producer=(-1, -1, -1)):
+    """Encode (timestamp, key, value) triples. `compress` replaces the codec's own encoder.
+
+    `producer` is an ID, an epoch and a sequence number.
+    """
     first, count = records[0][0], len(records)
     payload = b"".join(
         _sized(b"\0" + _varint(timestamp - first) + _varint(index) + _sized(key) + _sized(value) + b"\0")
@@ -47,7 +50,7 @@ def batch(records, compression="uncompressed", max_timestamp=None, compress=None
     if max_timestamp is None:
         max_timestamp = max(record[0] for record in records)
     attributes = list(CODECS).index(compression)
-    body = struct.pack(">hiqqqhii", attributes, count - 1, first, max_timestamp, -1, -1, -1, count)
+    body = struct.pack(">hiqqqhii", attributes, count - 1, first, max_timestamp, *producer, count)
     body += (compress or CODECS[compression])(payload)
     return struct.pack(">qiibI", 0, len(body) + 9, -1, 2, calc_crc32c(body)) + body
 

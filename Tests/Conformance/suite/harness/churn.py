@@ -20,6 +20,7 @@ SETTINGS = {
     "producer.id.expiration.ms": 60_000,
     "transaction.remove.expired.transaction.cleanup.interval.ms": 10_000,
     "transactional.id.expiration.ms": 60_000,
+    "trash.retention.ms": 10_000,
 }
 LASTING_TOPIC = "lasting"
 ROUNDS_AT_ONCE = 20

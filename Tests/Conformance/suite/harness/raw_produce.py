@@ -17,7 +17,10 @@ def produce_frame(topic, value, acks, codec=0):
     for each in value if isinstance(value, list) else [value]:
         builder.append(int(time.time() * 1000), None, each)
     builder.close()
-    batch = bytes(builder.buffer())
+    return batch_frame(topic, bytes(builder.buffer()), acks)
+
+
+def batch_frame(topic, batch, acks):
     frame = struct.pack(">hhih", PRODUCE, VERSION, 0, -1)
     frame += struct.pack(">hhiih", -1, acks, 30_000, 1, len(topic)) + topic.encode()
     frame += struct.pack(">iii", 1, 0, len(batch)) + batch
