@@ -279,7 +279,7 @@ paths:
         default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteTopic
-      summary: Deletes a topic and its records, permanently unless the trash is on.
+      summary: Moves a topic and its records to the trash.
       tags: [topics]
       parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
@@ -707,7 +707,7 @@ paths:
   /trash:
     get:
       operationId: listTrash
-      summary: Lists the deleted topics and keyspaces that can be restored; a cluster admin also sees other tenants', as `acme/orders`.
+      summary: Lists the deleted topics, keyspaces and tenants that can be restored; a cluster admin also sees other tenants', as `acme/orders`.
       tags: [topics]
       parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
       responses:
@@ -721,7 +721,7 @@ paths:
     parameters: [{name: id, in: path, required: true, schema: {type: string}}]
     delete:
       operationId: purgeTrashItem
-      summary: Permanently erases a deleted topic or keyspace.
+      summary: Permanently erases an item in the trash.
       tags: [topics]
       parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
@@ -732,7 +732,7 @@ paths:
     parameters: [{name: id, in: path, required: true, schema: {type: string}}]
     post:
       operationId: restoreTrashItem
-      summary: Restores a deleted topic or keyspace with its data, offsets and settings.
+      summary: Restores a deleted topic, keyspace or tenant with its data, offsets and settings.
       tags: [topics]
       requestBody:
         required: true
@@ -780,7 +780,7 @@ paths:
     parameters: [{$ref: "#/components/parameters/name"}]
     delete:
       operationId: dropKeyspace
-      summary: Deletes a keyspace and its keys, permanently unless the trash is on.
+      summary: Moves a keyspace and its keys to the trash.
       tags: [keys]
       parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
@@ -1164,7 +1164,7 @@ paths:
         default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteTenant
-      summary: Deletes a tenant with its keyspaces, topics and users.
+      summary: Moves a tenant to the trash, with its keyspaces, topics and users.
       tags: [tenants]
       parameters: [{$ref: "#/components/parameters/dryRun"}, {$ref: "#/components/parameters/accept"}]
       responses:
@@ -2661,13 +2661,13 @@ components:
       required: [id, kind, name, deleted_ms, expires_ms, paused, partitions, bytes, name_taken]
       properties:
         id: {type: integer, description: Names one deletion.}
-        kind: {type: string, enum: [topic, keyspace]}
+        kind: {type: string, enum: [topic, keyspace, tenant]}
         name: {type: string}
         deleted_ms: {type: integer}
         expires_ms: {type: integer}
         paused: {type: boolean, description: Whether a pause of automatic deletion keeps it from expiring.}
         partitions: {type: integer, description: 0 for a keyspace.}
-        bytes: {type: integer, description: What it adds to its tenant's storage; groups below 64 KiB count as 0.}
+        bytes: {type: integer, description: The size of one replica; reported a few seconds after the deletion.}
         name_taken: {type: boolean}
     KeyspaceResource:
       type: object

@@ -322,6 +322,7 @@ def test_what_is_replaced_during_the_prompt_stays(api, shell, line):
         while not re.search(b"to confirm|y/N", screen):
             screen += os.read(controller, 4096)
         api.delete(f"{path}/{name}")
+        shell.run(f"martlet trash purge {name}")
         api.post(path, {"name": name})
         before = api.get("export")
         os.write(controller, b"y\n" if b"y/N" in screen else f"{name}\n".encode())
