@@ -81,6 +81,34 @@ extension ACLBinding {
     }
 }
 
+extension ACLBinding {
+    /// Whether it is a deny rule that the etcd port and the admin API cannot enforce without logins.
+    public var needsAuthentication: Bool {
+        guard !isAllowed, principal != Controller.deletedPrincipal else { return false }
+        return switch type {
+        case .keyspace, .cluster, .subject, .flagSet, .service: true
+        case .topic, .group, .transactionalID, .delegationToken, .user, .cacheKey: false
+        }
+    }
+
+    /// Why a new deny rule would not hold for every caller that it names, or nil.
+    public func enforcementProblem(in tenant: TenantRecord, isSecured: Bool) -> String? {
+        if needsAuthentication, !isSecured {
+            return "a deny rule on a \(type.name) cannot be enforced while clients need no login: "
+                + "run 'martlet cluster secure --admin NAME' first"
+        }
+        guard !isAllowed, type == .cluster else { return nil }
+        let admin = tenant.admins.first { admin in
+            parsedPrincipal.group.map(tenant.access.groups(of: ExactName(admin)).contains)
+                ?? applies(to: tenant.names(ofUser: admin))
+        }
+        return admin.map {
+            "a deny rule on the cluster cannot restrict the admin '\($0)': name other users, or "
+                + "remove it from the admins"
+        }
+    }
+}
+
 extension ACLResourceType {
     /// Whether a resource can have this name, or one that starts with it.
     fileprivate func allowsName(_ name: String, isPrefix: Bool) -> Bool {

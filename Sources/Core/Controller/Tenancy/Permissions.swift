@@ -8,6 +8,8 @@ public struct Permissions: Sendable {
     private enum Standing: Equatable {
         /// The tenant is suspended or deleted, the credential revoked, or a required login missing.
         case barred
+
+        /// Everything is allowed that no rule denies.
         case admin
 
         /// A cluster admin in another tenant, which may manage topics but not their records.
@@ -46,7 +48,10 @@ public struct Permissions: Sendable {
         let address = named.contains { $0.range != nil } ? HostAddress(host) : nil
         let rules = named.filter { $0.applies(from: address) }
         allowRules = rules.filter(\.isAllowed)
-        denyRules = rules.filter { !$0.isAllowed }
+        // Admins must be able to remove every rule, and neither jobs nor delegates are the tenant's users.
+        let isAdmin = identity.user.map { tenant?.isAdmin($0) == true } ?? false
+        let isExempt = identity.has(.fullAccess) || identity.isDelegate
+        denyRules = rules.filter { !$0.isAllowed && !isExempt && !(isAdmin && $0.type == .cluster) }
         if identity.has(.fullAccess), tenant != nil {
             standing = .admin
         } else if tenant?.isSuspended != false || tenancy.revokes(identity)
@@ -58,7 +63,7 @@ public struct Permissions: Sendable {
         } else if identity.isDelegate {
             let own = Permissions(of: identity.delegator, from: host, in: tenancy)
             standing = own.isClusterAdmin ? .delegate : .barred
-        } else if let user = identity.user, tenant?.isAdmin(user) == true {
+        } else if isAdmin {
             standing = .admin
         } else {
             standing =
@@ -69,7 +74,7 @@ public struct Permissions: Sendable {
     /// Whether the caller may do everything in its tenant, so that checks can be skipped.
     public var isUnrestricted: Bool {
         switch standing {
-        case .admin: true
+        case .admin: denyRules.isEmpty
         case .open(let rules): rules.isEmpty
         case .barred, .delegate, .service, .restricted: false
         }
@@ -91,7 +96,7 @@ public struct Permissions: Sendable {
     public func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
         switch standing {
         case .barred: return false
-        case .admin: return true
+        case .admin: return !denies(operation, resource)
         case .delegate: return resource.type == .topic && Self.delegated.contains(operation)
         case .service:
             return resource.isSystemKeyspace && [.describe, .read, .write].contains(operation)
@@ -99,7 +104,7 @@ public struct Permissions: Sendable {
         // A rule for every keyspace must not bypass the services' own ACLs and validation.
         case .restricted: if resource.isSystemKeyspace, !isTenantAdmin { return false }
         }
-        return !isDenied(operation, resource)
+        return !denies(operation, resource)
             && allowRules.contains { $0.operation.implies(operation) && $0.covers(resource) }
     }
 
@@ -107,16 +112,15 @@ public struct Permissions: Sendable {
     public func allows(_ operation: ACLOperation, onAny type: ACLResourceType) -> Bool {
         switch standing {
         case .barred, .service: return false
-        case .admin: return true
         case .delegate: return type == .topic && Self.delegated.contains(operation)
-        case .open: return !isDenied(operation, ACLResource(type, ACLBinding.wildcard))
+        case .admin, .open: return !denies(operation, ACLResource(type, ACLBinding.wildcard))
         case .restricted: break
         }
         return allowRules.contains { rule in
             guard rule.type == type, rule.operation.implies(operation) else { return false }
             // A literal deny rule cannot exclude all the names that a prefix allows.
             let name = rule.pattern == .literal ? rule.name : ByteSlice(rule.name.array + [0])
-            return !isDenied(operation, ACLResource(type, name))
+            return !denies(operation, ACLResource(type, name))
         }
     }
 
@@ -127,7 +131,7 @@ public struct Permissions: Sendable {
     ) -> [ByteSlice] {
         switch standing {
         case .barred, .delegate, .service: return []
-        case .admin: return [.empty]
+        case .admin: return denyRules.contains { $0.type == type } ? [] : [.empty]
         case .open(let rules): if !rules.contains(where: { $0.type == type }) { return [.empty] }
         case .restricted: break
         }
@@ -149,9 +153,29 @@ public struct Permissions: Sendable {
         }
     }
 
-    private func isDenied(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
-        denyRules.contains {
+    /// Whether a deny rule forbids the access, whatever else would allow it.
+    ///
+    /// A system keyspace has all resources of its service, so a rule for any of them denies its keys.
+    public func denies(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
+        guard !denyRules.isEmpty, standing != .service else { return false }
+        if let stored = resource.storedType {
+            return operation != .describe && denyRules.contains { $0.type == stored }
+        }
+        return denyRules.contains {
             ($0.operation == operation || $0.operation == .all) && $0.covers(resource)
+        }
+    }
+}
+
+extension ACLResource {
+    /// The type of the resources in a system keyspace; nil for anything else.
+    fileprivate var storedType: ACLResourceType? {
+        guard isSystemKeyspace else { return nil }
+        return switch SystemKeyspaceName(rawValue: name.text) {
+        case .schemas: .subject
+        case .flags: .flagSet
+        case .services: .service
+        case .cache, nil: .cacheKey
         }
     }
 }

@@ -12,6 +12,10 @@ final class AccessControl {
 
         /// The ACLs' rights in the keyspace; empty unless the caller is a cluster identity.
         var rights: KeyspaceRights = []
+
+        /// Whether the tenant has deny rules, which also bind the keyspace's own users.
+        var hasDenyRules = false
+        var denied: KeyspaceRights = []
         var isTenantAdmin = false
         var login = LoginStatus.deferred
     }
@@ -91,7 +95,10 @@ final class AccessControl {
         let caller = key.caller
         let login = login(of: caller)
         var grant = Grant(failure: login.error.map { status(of: $0, for: caller) }, login: login)
-        if grant.failure == nil, caller.isClusterIdentity {
+        let tenant = currentTenancy[caller.identity.tenant]
+        grant.hasDenyRules = tenant?.acls.contains { !$0.isAllowed } == true
+        let hasRights = grant.failure == nil && caller.isClusterIdentity
+        if hasRights || grant.hasDenyRules {
             let stored =
                 key.group == .defaultKeyspace
                 ? KeyspaceName.ofDefault : shard.metadata?.keyspace(of: key.group)?.name
@@ -101,9 +108,13 @@ final class AccessControl {
                 from: caller.host,
                 in: currentTenancy
             )
-            grant.isTenantAdmin = permissions.isTenantAdmin
-            if let name = currentTenancy[caller.identity.tenant]?.localName(of: stored) {
-                grant.rights = KeyspaceRights(permissions, keyspace: name)
+            grant.isTenantAdmin = hasRights && permissions.isTenantAdmin
+            if let name = tenant?.localName(of: stored) {
+                let resource = ACLResource.keyspace(name)
+                grant.rights = KeyspaceRights(where: {
+                    hasRights && permissions.allows($0, resource)
+                })
+                grant.denied = KeyspaceRights(where: { permissions.denies($0, resource) })
             }
         }
         if grants.count >= Limits.cachedCallersMax { grants = [:] }
@@ -147,12 +158,11 @@ final class AccessControl {
 }
 
 extension KeyspaceRights {
-    fileprivate init(_ permissions: Permissions, keyspace name: String) {
-        let resource = ACLResource.keyspace(name)
+    fileprivate init(where isIncluded: (ACLOperation) -> Bool) {
         self = []
-        if permissions.allows(.describe, resource) { insert(.describe) }
-        if permissions.allows(.read, resource) { insert(.read) }
-        if permissions.allows(.write, resource) { insert(.write) }
-        if permissions.allows(.alter, resource) { insert(.alter) }
+        if isIncluded(.describe) { insert(.describe) }
+        if isIncluded(.read) { insert(.read) }
+        if isIncluded(.write) { insert(.write) }
+        if isIncluded(.alter) { insert(.alter) }
     }
 }

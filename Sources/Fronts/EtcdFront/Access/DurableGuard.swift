@@ -21,11 +21,19 @@ struct DurableGuard {
 
     /// Only a restore may change a partition's rows behind its leader's back.
     func rejection(ofOpening call: Call) -> GRPCStatus? {
-        let isBarred =
-            call.group != .defaultKeyspace && call.method.isBarredFromPartitions
-            && !call.request.identity.has(.restore)
-            && shard.metadata?.keyspace(of: call.group)?.partition != nil
-        return isBarred ? Self.partitionIsReadOnly : nil
+        guard call.group != .defaultKeyspace, !call.request.identity.has(.restore),
+            call.method.isBarredFromPartitions || mayEvadeCacheRules(call),
+            shard.metadata?.keyspace(of: call.group)?.partition != nil
+        else { return nil }
+        return Self.partitionIsReadOnly
+    }
+
+    /// Without required authentication, no ACL is checked on this port.
+    private func mayEvadeCacheRules(_ call: Call) -> Bool {
+        guard !call.caller.isChecked, let tenancy = shard.metadata?.tenancy, tenancy.version > 0,
+            case .keyspace(let rights) = call.method.policy, rights.contains(.read)
+        else { return false }
+        return tenancy.defaultTenant.acls.contains { $0.type == .cacheKey && !$0.isAllowed }
     }
 
     /// Without its rule, a prefix would be volatile and lose the writes that follow.

@@ -55,11 +55,14 @@ extension ActiveCalls {
         return false
     }
 
-    /// Throws if the caller is a cluster identity without these rights in the call's keyspace.
+    /// Throws if the ACLs withhold one of these rights in the call's keyspace.
     func require(_ rights: @autoclosure () -> KeyspaceRights, _ call: Call) throws(KeyspaceError) {
-        guard call.login == .server else { return }
-        guard context.access.grant(of: call.caller, in: call.group).rights.isSuperset(of: rights())
-        else { throw .access(.permissionDenied) }
+        guard call.login == .server || call.caller.isChecked else { return }
+        let grant = context.access.grant(of: call.caller, in: call.group)
+        let isAllowed =
+            call.login == .server
+            ? grant.rights.isSuperset(of: rights()) : !isDenied(rights(), call, grant)
+        guard isAllowed else { throw .access(.permissionDenied) }
     }
 
     /// Fails the call and returns false unless the caller has the role root in `group` or its equivalent.
@@ -93,10 +96,11 @@ extension ActiveCalls {
     /// What the caller of a management call may administer, according to the current metadata.
     func authority(of call: Call) -> CallAuthority {
         let caller = call.caller
-        let permissions =
-            caller.isClusterIdentity && context.access.isRequired
-            ? Permissions(of: caller.identity, from: caller.host, in: context.access.tenancy) : nil
         let isClusterAdmin = isClusterAdmin(call)
+        let identity = caller.isClusterIdentity ? caller.identity : call.request.identity
+        let permissions =
+            (caller.isClusterIdentity || isClusterAdmin) && context.access.isRequired
+            ? Permissions(of: identity, from: caller.host, in: context.access.tenancy) : nil
         return CallAuthority(
             identity: call.request.identity,
             host: caller.host,
@@ -192,6 +196,7 @@ extension ActiveCalls {
         guard grant.failure == nil else { return false }
         return switch call.method.policy {
         case .open, .authenticated: true
+        case .keyspace(let needed) where isDenied(needed, call, grant): false
         case .keyspace where call.login != .server: true
         // The role root of the default keyspace administers the cluster.
         case .keyspace where call.group == .defaultKeyspace && call.method.changesUsers:
@@ -202,6 +207,18 @@ extension ActiveCalls {
         case .tenant: call.caller.isClusterIdentity || isClusterAdmin(call)
         case .cluster: isClusterAdmin(call)
         }
+    }
+
+    /// Whether a deny rule covers the caller, who may be one of the keyspace's own users.
+    private func isDenied(
+        _ rights: @autoclosure () -> KeyspaceRights,
+        _ call: Call,
+        _ grant: AccessControl.Grant
+    ) -> Bool {
+        guard grant.hasDenyRules else { return false }
+        var caller = call.caller
+        if call.login != .server { caller.identity = call.request.identity }
+        return !context.access.grant(of: caller, in: call.group).denied.isDisjoint(with: rights())
     }
 
     private func status(of rejection: RequestRejection, _ grant: AccessControl.Grant?) -> GRPCStatus

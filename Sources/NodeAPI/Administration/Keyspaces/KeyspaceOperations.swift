@@ -90,11 +90,9 @@ extension OperationContext {
     ) throws -> String {
         let local = image.tenancy.hasHadTenants ? TenantName.localName(of: name) : name
         guard KeyspaceName.isUsable(local) else { throw OperationError(.nameMalformed(name)) }
-        // As for topics, the right to create in the cluster covers every name.
-        let isAllowed =
-            authority.allows(operation, .keyspace(local))
-            || operation == .create && authority.allows(.create, .cluster)
-        guard isAllowed, let stored = authority.storedName(of: name, in: image.tenancy) else {
+        guard authority.allows(operation, .keyspace(local)),
+            let stored = authority.storedName(of: name, in: image.tenancy)
+        else {
             throw OperationError.denied("keyspace \(name)")
         }
         return stored

@@ -121,9 +121,13 @@ private func checkCount(_ count: Int) throws {
 extension OperationContext {
     fileprivate func rejection(of acl: ACLBinding, in tenant: TenantRecord) -> OperationError? {
         guard acl.level <= max(image.level ?? .first, .tenancy) else { return .needs(acl.level) }
-        return acl.problem(in: tenant, of: image, acceptsTokens: node.tokens != nil).map {
-            OperationError(tenancy: .invalidACL($0))
+        var problem = acl.problem(in: tenant, of: image, acceptsTokens: node.tokens != nil)
+        // A restore that skipped a deny rule would widen the grants that follow it.
+        if problem == nil, !authority.identity.has(.restore) {
+            let isSecured = image.tenancy.requiresAuthentication
+            problem = acl.enforcementProblem(in: tenant, isSecured: isSecured)
         }
+        return problem.map { OperationError(tenancy: .invalidACL($0)) }
     }
 
     fileprivate func add<Output>(

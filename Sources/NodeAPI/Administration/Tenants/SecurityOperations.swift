@@ -37,6 +37,15 @@ public struct SetSecurity: AdminOperation {
         guard isRequired || image.tenancy.tenants.count == 1 else {
             throw OperationError(tenancy: .tenantsExist)
         }
+        if !isRequired, image.tenancy.requiresAuthentication,
+            let rule = changed.acls.first(where: \.needsAuthentication)
+        {
+            throw OperationError(
+                .failedPrecondition,
+                "a deny rule would stop applying (\(TenantACL(rule).text)); remove it first with "
+                    + "'martlet acl remove'"
+            )
+        }
         let tenancy = Tenancy(defaultTenant: changed, requiresAuthentication: isRequired)
         if isRequired, !authority.hasRootRole, !tenancy.isClusterAdmin(proven, from: authority.host)
         {
