@@ -74,8 +74,11 @@ public enum ClusterRecord: Sendable, Equatable {
 
     case userChanged(UserChange)
 
-    /// The user goes; what it has logged in to ends.
+    /// Removes only a user's password; logs from before `FeatureLevel.safeDefaults` have it.
     case userDropped(String)
+
+    /// Deletes a user with its grants, or a tenant for good, at a time in Unix milliseconds.
+    case ownerDeleted(LoginOwner, at: Int64)
 
     /// A member reports its region, which is empty if it has none.
     case nodeLocated(NodeID, region: String)

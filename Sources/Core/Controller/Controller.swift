@@ -86,6 +86,7 @@ public struct Controller: Sendable, Equatable {
         case .leadersWanted(let groups): return .leadersWanted(groups)
         case .userChanged(let change): return changeUser(change)
         case .userDropped(let name): return dropUser(name)
+        case .ownerDeleted(let owner, let time): return delete(owner, at: time)
         case .nodeLocated(let id, let region): return locate(id, in: region, down: hints.down)
         case .memberDrained(let id, let isDrained): return drain(id, isDrained)
         case .placedKeyspaceCreated(let name, let policy):

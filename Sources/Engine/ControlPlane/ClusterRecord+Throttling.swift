@@ -23,7 +23,8 @@ extension ClusterRecord {
         case .nodeRegistered, .keyspaceDropped, .membersFounded, .memberAdded, .memberPromoted,
             .memberRemoved, .memberRemoval, .memberUpdated, .topicDropped, .clusterConfigured,
             .coordinatorsFounded, .partitionMoved, .moveConcluded, .copiesThrottled, .leadersWanted,
-            .userDropped, .nodeLocated, .memberDrained, .keyspacePolicySet, .movesStarted,
+            .userDropped, .ownerDeleted, .nodeLocated, .memberDrained, .keyspacePolicySet,
+            .movesStarted,
             .controlVotersChosen, .votersConfigured, .tenancyChanged, .cacheChanged, .trashChanged:
             false
         }

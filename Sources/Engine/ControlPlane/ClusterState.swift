@@ -73,12 +73,6 @@ public final class ClusterState {
     /// Increases with every change of `image`; the numbers are the same on all shards of a node.
     public var version: UInt64 { control?.machine.version ?? view.version }
 
-    /// On the home shard, the users deleted since the last call, even if their names are in use again.
-    public func takeDeletedUsers() -> Set<ExactName> {
-        defer { control?.machine.deletedUsers = [] }
-        return control?.machine.deletedUsers ?? []
-    }
-
     /// The last index of the control group's log that `image` reflects.
     public var appliedIndex: LogIndex { control?.replica.raft.appliedIndex ?? view.appliedIndex }
 

@@ -13,9 +13,6 @@ final class ControlMachine: ReplicatedStateMachine {
     /// Increases with every change.
     private(set) var version: UInt64 = 1
 
-    /// See ``ClusterState/takeDeletedUsers()``; it is not part of the replicated state.
-    var deletedUsers: Set<ExactName> = []
-
     private unowned let plane: ControlPlane
 
     init(_ image: MetadataImage, plane: ControlPlane) {
@@ -29,7 +26,6 @@ final class ControlMachine: ReplicatedStateMachine {
         if let record = try? ControlRecordCodec.decode(command.header.kind, command.body) {
             delta = controller.apply(record)
             if delta == .members { membersVersion += 1 }
-            if case .userDropped(let name)? = delta { deletedUsers.insert(ExactName(name)) }
             version += 1
         }
         plane.didApply(delta, of: command)
@@ -39,10 +35,6 @@ final class ControlMachine: ReplicatedStateMachine {
 
     func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
         guard let image = snapshot as? MetadataImage else { return false }
-        // A snapshot does not tell a new password from a new user with the same name.
-        for user in controller.image.users.users where image.users[user.name] != user {
-            deletedUsers.insert(ExactName(user.name))
-        }
         controller = Controller(image: image)
         membersVersion += 1
         version += 1

@@ -8,6 +8,9 @@ public struct VerifiedToken: Sendable, Equatable {
 
     /// When the token expires, in milliseconds since the Unix epoch.
     public var expiresAt: Int64
+
+    /// Likewise; zero if the token does not say, so that it never counts as newer than a deletion.
+    public var issuedAt: Int64 = 0
     public var groups: [String] = []
 
     /// The name under which the token can be revoked.

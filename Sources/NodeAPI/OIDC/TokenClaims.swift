@@ -28,6 +28,8 @@ struct TokenClaims {
             user: try name(in: settings.userClaim),
             expiresAt: Int64(min(expiry, Limits.expirySecondsMax) * 1_000)
         )
+        let issue = (try? time("iat")) ?? 0
+        token.issuedAt = Int64(min(max(issue, 0), Limits.expirySecondsMax) * 1_000)
         token.groups = try settings.groupsClaim.map(groups) ?? []
         return token
     }

@@ -144,7 +144,7 @@ public struct CertificateAuthority: Sendable {
         let names = purpose.alternativeNames
         let leaf = try Certificate(
             version: .v3,
-            serialNumber: Certificate.SerialNumber(),
+            serialNumber: Self.serialNumber(at: now),
             publicKey: publicKey,
             notValidBefore: now - Self.backdating,
             notValidAfter: min(now + seconds, certificate.notValidAfter),
@@ -161,6 +161,19 @@ public struct CertificateAuthority: Sendable {
             issuerPrivateKey: key
         )
         return try IssuedCertificate(leaf, key: leafKey)
+    }
+
+    /// `MRTL`, the time of issue in Unix milliseconds (6 bytes), and 10 random bytes.
+    ///
+    /// Nodes read the time to tell a deleted user's certificate from that of a new user of the same name.
+    private static func serialNumber(at now: Date) -> Certificate.SerialNumber {
+        let time = Int64(now.timeIntervalSince1970 * 1_000)
+        var bytes = Array("MRTL".utf8)
+        for shift in stride(from: 40, through: 0, by: -8) {
+            bytes.append(UInt8(truncatingIfNeeded: time >> shift))
+        }
+        for _ in 0..<10 { bytes.append(UInt8.random(in: .min ... .max)) }
+        return Certificate.SerialNumber(bytes: bytes)
     }
 
     /// Converts a certificate from DER to PEM.

@@ -169,7 +169,8 @@ import Testing
                 seed: "seed"
             )
         ),
-        .userDropped("alice"),
+        .userDropped("alice"), .ownerDeleted(.user("alice"), at: 1),
+        .ownerDeleted(.tenant("acme"), at: 2),
         .partitionMoved(topic: "orders", partition: 3, to: [NodeID(1), NodeID(2)]),
         .moveConcluded(GroupID(1_030), change: 3),
         .leadersWanted([GroupID(1_030), GroupID(1_031)]),

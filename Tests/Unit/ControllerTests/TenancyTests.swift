@@ -218,7 +218,8 @@ struct TenancyTests {
         #expect(
             !image.tenancy.allows(Identity(user: "ann"), from: "10.0.0.2", .delete, .group("any"))
         )
-        #expect(image.tenancy.allows(Identity(user: "root"), from: "", .write, .topic("orders-eu")))
+        let root = Permissions(of: Identity(user: "root"), from: "", in: image.tenancy)
+        #expect(root.allows(.write, .topic("orders")) && !root.allows(.write, .topic("orders-eu")))
         let matching = ACLFilter(type: .topic, pattern: .match, name: "orders-eu")
         #expect(
             controller.apply(.tenancyChanged(.aclsDeleted(.default, [matching])))
@@ -232,6 +233,71 @@ struct TenancyTests {
                 )
             ) != nil
         )
+    }
+
+    private func isEnded(_ login: String, issuedAt: Int64) throws -> Bool {
+        var identity = try #require(image.identity(ofLogin: login))
+        identity.proof = LoginProof(issuedAt: issuedAt)
+        return image.isEndedByDeletion(identity)
+    }
+
+    @Test mutating func deletingAUserRemovesItsGrantsAndEndsItsCredentials() throws {
+        let grant = ACLBinding(.topic, "a", principal: "User:bob", operation: .all)
+        let denial = ACLBinding(
+            .topic,
+            "b",
+            principal: "User:bob",
+            operation: .all,
+            isAllowed: false
+        )
+        let staff = UserGroup("staff", members: ["ann", "bob"])
+        #expect(change(.aclsCreated(.default, [grant, denial])) == nil)
+        #expect(change(.accessChanged(.default, .groupSet(staff))) == nil)
+        #expect(change(.authenticationSet(isRequired: true, admins: ["bob"])) == nil)
+        #expect(error(.ownerDeleted(.user("bob"), at: 100)) == nil)
+        let tenant = image.tenancy.defaultTenant
+        #expect(tenant.acls == [denial] && tenant.admins == ["root"])
+        #expect(tenant.access.groups == [UserGroup("staff", members: ["ann"])])
+        #expect(try isEnded("bob", issuedAt: 101) && !isEnded("ann", issuedAt: 0))
+        #expect(error(.ownerDeleted(.user("bob"), at: 200)) == .userNotFound("bob"))
+        #expect(error(.ownerDeleted(.user("root"), at: 200)) == .tenancy(.noAdmin))
+
+        #expect(change(.aclsCreated(.default, [grant])) == nil)
+        #expect(try isEnded("bob", issuedAt: 100) && !isEnded("bob", issuedAt: 101))
+        #expect(error(.ownerDeleted(.user("bob"), at: 200)) == nil)
+        #expect(change(.aclsCreated(.default, [grant])) == nil)
+        #expect(try isEnded("bob", issuedAt: 101) && !isEnded("bob", issuedAt: 201))
+    }
+
+    @Test mutating func aNewTenantRejectsTheCredentialsOfADeletedOne() throws {
+        let creation = TenancyChange.tenantCreated(
+            "acme",
+            admins: [],
+            regions: [],
+            quotas: Quotas()
+        )
+        #expect(change(creation) == nil)
+        #expect(try !isEnded("acme/ann", issuedAt: 0))
+        #expect(error(.ownerDeleted(.tenant("acme"), at: 100)) == nil)
+        #expect(change(creation) == nil)
+        #expect(try isEnded("acme/ann", issuedAt: 100) && !isEnded("acme/ann", issuedAt: 101))
+    }
+
+    @Test mutating func deletingAUserOpensNothingInAClusterWithoutLogins() {
+        let grant = ACLBinding(.topic, "a", principal: "User:bob", operation: .read)
+        #expect(change(.authenticationSet(isRequired: false, admins: [])) == nil)
+        #expect(change(.aclsCreated(.default, [grant])) == nil)
+        #expect(error(.ownerDeleted(.user("bob"), at: 100)) == nil)
+        for user in [nil, "bob"] {
+            #expect(!image.tenancy.allows(Identity(user: user), from: "", .read, .topic("a")))
+        }
+    }
+
+    @Test mutating func aDenyRuleCannotKeepAnAdminFromRemovingIt() {
+        let rule = ACLBinding(.cluster, "*", principal: "User:*", operation: .all, isAllowed: false)
+        #expect(rule.enforcementProblem(in: image.tenancy.defaultTenant, isSecured: true) != nil)
+        #expect(change(.aclsCreated(.default, [rule])) == nil)
+        #expect(image.tenancy.isClusterAdmin(Identity(user: "root"), from: ""))
     }
 
     @Test(

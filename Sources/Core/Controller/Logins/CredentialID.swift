@@ -2,7 +2,14 @@ public import MartletBytes
 
 /// Names one session, token or certificate without revealing it.
 public struct CredentialID: Sendable, Hashable, Comparable, LosslessStringConvertible {
-    public enum Kind: String, Sendable { case session, token, certificate }
+    public enum Kind: String, Sendable {
+        case session, token, certificate
+
+        /// All that were issued to a ``LoginOwner`` until its deletion; they need `FeatureLevel.safeDefaults`.
+        case user, tenant
+    }
+
+    static let latestExpiry: Int64 = 1 << 52
 
     public let kind: Kind
 
@@ -17,7 +24,7 @@ public struct CredentialID: Sendable, Hashable, Comparable, LosslessStringConver
 
     private init(_ kind: Kind, _ expiresAt: Int64, _ digest: UInt128) {
         self.kind = kind
-        self.expiresAt = min(max(expiresAt, 0), 1 << 52)
+        self.expiresAt = min(max(expiresAt, 0), Self.latestExpiry)
         self.digest = digest
     }
 

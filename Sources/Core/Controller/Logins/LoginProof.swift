@@ -7,8 +7,11 @@ public final class LoginProof: Sendable, Hashable {
     /// The stored user whose password was checked; deleting that user ends the login.
     public let storedUser: String?
 
-    /// The user's fingerprint, if changing the password also ends the login.
+    /// The stored user's fingerprint, which changes with its password.
     public let fingerprint: UInt64?
+
+    /// When a certificate or OIDC token was issued, in Unix milliseconds; nil for a password.
+    public let issuedAt: Int64?
 
     /// The session or token that was presented.
     public let credential: CredentialID?
@@ -19,15 +22,20 @@ public final class LoginProof: Sendable, Hashable {
     /// The groups that an OIDC token claims.
     public let groups: [ExactName]
 
+    /// For a certificate whose time of issue is checked where its connection is tracked.
+    public static let certificate = LoginProof(issuedAt: .max)
+
     public init(
         storedUser: String? = nil,
         fingerprint: UInt64? = nil,
+        issuedAt: Int64? = nil,
         credential: CredentialID? = nil,
         expiresAt: Int64 = .max,
         groups: [ExactName] = []
     ) {
         self.storedUser = storedUser
         self.fingerprint = fingerprint
+        self.issuedAt = issuedAt
         self.credential = credential
         self.expiresAt = expiresAt
         self.groups = groups
@@ -36,7 +44,7 @@ public final class LoginProof: Sendable, Hashable {
     /// Decodes the proof of a request that another node has forwarded.
     public convenience init(from reader: inout ByteReader) throws(DecodeError) {
         let user = try reader.lengthPrefixed().text
-        let fingerprint: UInt64? = try reader.byte() == 0 ? nil : reader.varint()
+        let stamp: UInt64? = try reader.byte() == 0 ? nil : reader.varint()
         let credential = try reader.byte() == 0 ? nil : CredentialID(from: &reader)
         let expiry = Int64(bitPattern: try reader.varint())
         var groups: [ExactName] = []
@@ -45,7 +53,8 @@ public final class LoginProof: Sendable, Hashable {
         }
         self.init(
             storedUser: user.isEmpty ? nil : user,
-            fingerprint: fingerprint,
+            fingerprint: user.isEmpty ? nil : stamp,
+            issuedAt: user.isEmpty ? stamp.map { Int64(bitPattern: $0) } : nil,
             credential: credential,
             expiresAt: expiry,
             groups: groups
@@ -54,8 +63,10 @@ public final class LoginProof: Sendable, Hashable {
 
     public func write(to writer: inout ByteWriter) {
         writer.lengthPrefixed(ByteSlice(storedUser ?? ""))
-        writer.byte(fingerprint == nil ? 0 : 1)
-        if let fingerprint { writer.varint(fingerprint) }
+        // One field has the fingerprint of a stored user, and otherwise the time of issue.
+        let stamp = storedUser == nil ? issuedAt.map { UInt64(bitPattern: $0) } : fingerprint
+        writer.byte(stamp == nil ? 0 : 1)
+        if let stamp { writer.varint(stamp) }
         writer.byte(credential == nil ? 0 : 1)
         credential?.write(to: &writer)
         writer.varint(UInt64(bitPattern: expiresAt))
@@ -67,7 +78,7 @@ public final class LoginProof: Sendable, Hashable {
         left === right
             || left.credential == right.credential && left.fingerprint == right.fingerprint
                 && left.storedUser == right.storedUser && left.groups == right.groups
-                && left.expiresAt == right.expiresAt
+                && left.expiresAt == right.expiresAt && left.issuedAt == right.issuedAt
     }
 
     public func hash(into hasher: inout Hasher) { hasher.combine(credential?.expiresAt) }

@@ -38,6 +38,9 @@ public struct Revocation: Sendable, Equatable {
         self.coversEarlier = coversEarlier
     }
 
+    /// Whether the entry records the deletion of a ``LoginOwner``.
+    public var isDeletion: Bool { credential.kind == .user || credential.kind == .tenant }
+
     /// A day longer than necessary, for nodes that lag or whose clocks are behind.
     public var keptUntil: Int64 { max(credential.expiresAt, revokedAt) + 86_400_000 }
 }
@@ -77,8 +80,28 @@ public struct TenantAccess: Sendable, Equatable {
                 && later.contains { $0.coversEarlier && $0.user == user }
     }
 
+    /// When the user or tenant was last deleted, in milliseconds since the Unix epoch.
+    func deletionTime(of owner: LoginOwner) -> Int64? {
+        // Deletions never expire, so they sort last.
+        revocations.last?.credential.expiresAt == CredentialID.latestExpiry
+            ? entry(owner.credential)?.revokedAt : nil
+    }
+
+    private func entry(_ id: CredentialID) -> Revocation? {
+        let later = revocations[revocations.place(of: id, by: \.credential)...]
+        return later.first?.credential == id ? later.first : nil
+    }
+
+    fileprivate mutating func forgetOldestDeletion() {
+        let oldest = revocations.filter(\.isDeletion).min { $0.revokedAt < $1.revokedAt }
+        revocations.removeAll { $0 == oldest }
+    }
+
     public mutating func apply(_ change: TenantAccessChange) {
         switch change {
+        case .revoked(let new) where new.isDeletion:
+            guard new.revokedAt > entry(new.credential)?.revokedAt ?? .min else { return }
+            revocations.put(new, by: \.credential)
         case .groupSet(let group):
             groups.put(group, by: \.name)
             groups.removeAll { $0.members.isEmpty }
@@ -105,7 +128,10 @@ public struct TenantAccess: Sendable, Equatable {
     func count(like change: TenantAccessChange) -> Int {
         switch change {
         case .groupSet: groups.reduce(0) { $0 + $1.members.count }
-        case .revoked(let new): revocations.count { ($0.user == nil) == (new.user == nil) }
+        case .revoked(let new):
+            revocations.count {
+                ($0.user == nil) == (new.user == nil) && $0.isDeletion == new.isDeletion
+            }
         }
     }
 }
@@ -113,7 +139,7 @@ public struct TenantAccess: Sendable, Equatable {
 extension Limits {
     public static let membersOfGroupMax = 1_000
 
-    /// Each of group memberships, revocations and logouts: of one tenant, and of the cluster.
+    /// Each of group memberships, revocations, logouts and deletions: of one tenant, and of the cluster.
     public static let accessEntriesOfTenantMax = 10_000
     static let accessEntriesMax = 100_000
 
@@ -137,7 +163,7 @@ extension Tenancy {
         return revokes(id, of: identity.isDelegate ? identity.delegator : identity)
     }
 
-    /// Applies the change, unless it would exceed a limit.
+    /// Applies the change, unless it would exceed a limit; a deletion then replaces the oldest one.
     mutating func apply(_ change: TenantAccessChange, to former: TenantRecord) -> TenancyError? {
         var tenant = former
         tenant.access.apply(change)
@@ -157,8 +183,11 @@ extension Tenancy {
         let floor =
             tenant.isDefault ? Limits.accessEntriesOfTenantMax : Limits.accessEntriesGuaranteed
         let limit = min(max(held, held + free, floor), Limits.accessEntriesOfTenantMax)
-        guard tenant.access.count(like: change) <= limit else {
-            return .limitExceeded(subject, limit: limit)
+        if tenant.access.count(like: change) > limit {
+            guard case .revoked(let new) = change, new.isDeletion else {
+                return .limitExceeded(subject, limit: limit)
+            }
+            tenant.access.forgetOldestDeletion()
         }
         put(tenant)
         return nil

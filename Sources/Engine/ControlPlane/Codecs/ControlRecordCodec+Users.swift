@@ -34,6 +34,24 @@ extension ControlRecordCodec {
         )
     }
 
+    static func encode(_ owner: LoginOwner, deletedAt time: Int64, into writer: inout ByteWriter) {
+        let (tag, name): (UInt8, String) =
+            switch owner {
+            case .user(let name): (0, name)
+            case .tenant(let name): (1, name)
+            }
+        writer.byte(tag)
+        writer.lengthPrefixed(ByteSlice(name))
+        writer.varint(UInt64(bitPattern: time))
+    }
+
+    static func ownerDeletion(from reader: inout ByteReader) throws(DecodeError) -> ClusterRecord {
+        let (tag, name) = (try reader.byte(), try reader.lengthPrefixed().text)
+        guard tag <= 1 else { throw .malformed("kind \(tag) of a deleted login owner") }
+        let time = Int64(bitPattern: try reader.varint())
+        return .ownerDeleted(tag == 0 ? .user(name) : .tenant(name), at: time)
+    }
+
     static func encode(_ table: UserTable, into writer: inout ByteWriter) {
         writer.lengthPrefixed(table.seed)
         writer.varint(UInt64(table.users.count))

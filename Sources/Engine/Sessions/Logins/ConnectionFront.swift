@@ -91,7 +91,7 @@ public struct ConnectionList: PeerPayload, Sendable, Equatable {
     }
 }
 
-/// Answers ``ConnectionQuery``, and closes the connections of revoked certificates and deleted users.
+/// Answers ``ConnectionQuery``, and closes the connections of revoked certificates.
 ///
 /// It must be a node's first front, so that no other delivers a turn's data to such a connection.
 public final class ConnectionFront: ProtocolFront {
@@ -125,7 +125,6 @@ public final class ConnectionFront: ProtocolFront {
         let version = context.shard.metadataVersion
         guard version != reviewed.metadata, let image = context.shard.metadata else { return }
         defer { reviewed = (version, image.tenancy.version) }
-        closeConnections(of: context.shard.controlPlane.cluster.takeDeletedUsers())
         guard image.tenancy.version != reviewed.tenancy else { return }
         for connection in context.logins.connections.all
         where connection.hasRevokedCertificate(in: image) { connection.close() }
@@ -134,17 +133,6 @@ public final class ConnectionFront: ProtocolFront {
     public func flush() {}
 
     public func beginShutdown() {}
-
-    /// Kafka and cache logins outlast a new password, so their fronts would overlook a user that was
-    /// deleted and created again within one turn.
-    private func closeConnections(of deletedUsers: Set<ExactName>) {
-        guard !deletedUsers.isEmpty else { return }
-        for connection in context.logins.connections.all
-        where ["kafka", "resp"].contains(connection.service) {
-            guard let user = connection.logins.last?.proof?.storedUser else { continue }
-            if deletedUsers.contains(ExactName(user)) { connection.close() }
-        }
-    }
 
     private static func answer(
         _ query: ConnectionQuery,

@@ -60,10 +60,11 @@ extension MetadataImage {
         case .password(let user):
             guard users[user.name] == user else { return nil }
             named = identity(ofLogin: user.name)
-            named?.proof = LoginProof(storedUser: user.name)
+            named?.proof = LoginProof(storedUser: user.name, fingerprint: user.fingerprint)
         case .token(let token):
             named = identity(tenant: token.tenant, user: token.user)
             named?.proof = LoginProof(
+                issuedAt: token.issuedAt,
                 credential: token.id,
                 expiresAt: token.expiresAt,
                 groups: token.groups.map(ExactName.init)
@@ -80,6 +81,7 @@ extension MetadataImage {
             )
         case .certificate(let name):
             named = UserRecord.isSound(name) ? identity(ofLogin: name) : nil
+            named?.proof = .certificate
         }
         return named
     }
@@ -88,7 +90,9 @@ extension MetadataImage {
     ///
     /// Without `now`, expiry is not checked, and the result holds until the users or the tenancy change.
     public func rejection(of identity: Identity, at now: Int64 = 0) -> LoginError? {
-        guard let tenant = tenancy[identity.tenant], !tenancy.revokes(identity) else {
+        guard let tenant = tenancy[identity.tenant], !tenancy.revokes(identity),
+            !isEndedByDeletion(identity)
+        else {
             return .revoked
         }
         if let proof = identity.proof {

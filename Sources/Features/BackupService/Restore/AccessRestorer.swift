@@ -111,8 +111,12 @@ struct AccessRestorer {
 
     /// Adds revocations and groups; a failure stops the restore of the grants that they restrict.
     private func restoreAccess(beside existing: TenantAccess) async throws {
-        let revoked = Set(existing.revocations.map(\.credential.description))
-        for entry in tenant.revocations ?? [] where !revoked.contains(entry.id) {
+        // A user may have been deleted again, at a later time.
+        let known = existing.revocations.map {
+            ($0.credential.description, $0.isDeletion ? $0.revokedAt : Int64.max)
+        }
+        let revokedAt = Dictionary(known, uniquingKeysWith: max)
+        for entry in tenant.revocations ?? [] where entry.revokedAt > revokedAt[entry.id] ?? .min {
             guard let id = CredentialID(entry.id) else {
                 throw OperationError(.invalid, "the backup has an invalid credential ID")
             }

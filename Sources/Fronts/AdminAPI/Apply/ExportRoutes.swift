@@ -40,7 +40,7 @@ enum ExportRoutes {
     private static func omissions(of tenant: TenantRecord, in image: MetadataImage) -> [String] {
         var all = tenant.isSuspended ? ["its suspension"] : []
         all += tenant.access.groups.map { "the members of user group \($0.name.text)" }
-        if tenant.access.revocations.contains(where: { $0.user == nil }) {
+        if tenant.access.revocations.contains(where: { $0.user == nil && !$0.isDeletion }) {
             all.append("its revoked credentials")
         }
         all += tenant.clientQuotas.map { "the quota of \($0.entity)" }

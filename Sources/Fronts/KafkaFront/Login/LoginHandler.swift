@@ -92,7 +92,9 @@ final class LoginHandler: RequestHandler {
     /// Resolves the connection's client certificate, if it has one that has not been read yet.
     func readCertificate(of session: KafkaSession) {
         guard case .unread(let names) = session.login.certificate else { return }
-        let identity = mapper.identity(of: names, in: image)
+        var identity = mapper.identity(of: names, in: image)
+        // A mapped user is not the one whose deletion the connection's tracker checks.
+        identity?.proof = LoginProof(issuedAt: session.login.tracked?.certificate?.issuedAt ?? 0)
         session.login.certificate = .named(names, identity)
         if let identity, image.rejection(of: identity) == nil {
             session.login.tracked?.note(identity)

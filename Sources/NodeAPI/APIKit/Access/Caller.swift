@@ -92,13 +92,7 @@ public struct Caller: Sendable {
     public func confirm() async throws(APIError) -> Caller {
         let current = try await refreshed()
         let login = LoginStatus(of: identity, in: current.metadata)
-        let isSameUser = identity.proof?.storedUser.map {
-            current.metadata.users[$0] == metadata.users[$0]
-        }
-        let rejection =
-            isSameUser == false
-            ? .loginEnded(.revoked) : login.rejection(at: Runtime.wallMilliseconds)
-        guard let rejection else { return current }
+        guard let rejection = login.rejection(at: Runtime.wallMilliseconds) else { return current }
         current.audit("Login", "request in progress", .denied)
         throw APIError(rejection)
     }

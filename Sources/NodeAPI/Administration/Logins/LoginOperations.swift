@@ -78,7 +78,19 @@ public struct RevokeCredential: AdminOperation {
     }
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
-        Plan(.revoked(revocation), in: try context.tenant(tenant), "\(revocation.credential)")
+        let record = try context.tenant(tenant)
+        if revocation.isDeletion {
+            guard context.authority.identity.has(.restore) else {
+                throw OperationError(
+                    .invalid,
+                    "the ID is not that of a session, token or certificate"
+                )
+            }
+            guard context.image.level ?? .first >= .safeDefaults else {
+                throw OperationError.needs(.safeDefaults)
+            }
+        }
+        return Plan(.revoked(revocation), in: record, "\(revocation.credential)")
     }
 }
 

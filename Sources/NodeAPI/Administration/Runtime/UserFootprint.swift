@@ -54,7 +54,7 @@ extension UserGroup {
 
 extension TenantAccess {
     func revocationBytes(ofLogouts: Bool) -> Int {
-        revocations.lazy.filter { ($0.user != nil) == ofLogouts }.sum {
+        revocations.lazy.filter { ($0.user != nil) == ofLogouts && !$0.isDeletion }.sum {
             UserFootprint.revocation + ($0.user.map { UserFootprint.of(name: $0.text) } ?? 0)
         }
     }
