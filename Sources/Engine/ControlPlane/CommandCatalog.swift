@@ -33,6 +33,7 @@ public struct CommandCatalog: Sendable {
             ],
             since: .balancing
         )
+        add([.deleteOwner], since: .safeDefaults)
         add([.changeTenancy], since: .tenancy)
         add([.changeCache], since: .services)
         add([.changeTenantAccess], since: .isolation)
@@ -89,6 +90,7 @@ extension CommandKind {
     public static let wantLeaders = CommandKind(55)
     public static let changeUser = CommandKind(56)
     public static let dropUser = CommandKind(57)
+    public static let deleteOwner = CommandKind(117)
     public static let createPlacedTopic = CommandKind(58)
     public static let addPlacedPartitions = CommandKind(59)
     public static let throttleCopies = CommandKind(60)

@@ -130,7 +130,17 @@ extension TrackedConnection.Certificate {
                 expiresAt: Int64(certificate.notValidAfter) * 1_000,
                 hashing: key
             ),
-            commonName: certificate.subjectName.first { $0.type == .commonName }?.value ?? ""
+            commonName: certificate.subjectName.first { $0.type == .commonName }?.value ?? "",
+            issuedAt: Self.issueTime(of: certificate)
         )
+    }
+
+    /// The validity may be backdated, so `CertificateAuthority` puts the time into the serial number.
+    private static func issueTime(of certificate: NIOSSLCertificate) -> Int64 {
+        let serial = certificate.serialNumber
+        guard serial.count == 20, serial.starts(with: "MRTL".utf8) else {
+            return Int64(certificate.notValidBefore) * 1_000
+        }
+        return serial[4..<10].reduce(0) { $0 << 8 | Int64($1) }
     }
 }

@@ -17,7 +17,7 @@ public struct CallAuthority: Sendable {
     /// Whether the caller has the role root in the default keyspace, and that has authentication enabled.
     public let hasRootRole: Bool
 
-    /// The caller's ACLs; nil if it is not a cluster identity.
+    /// The caller's ACLs; nil in a cluster that does not require authentication.
     public let permissions: Permissions?
 
     public init(
@@ -48,9 +48,15 @@ public struct CallAuthority: Sendable {
         )
     }
 
-    /// Whether the caller may do this in its own tenant; a cluster admin may do everything.
+    /// Whether the caller may do this in its own tenant; a cluster admin needs no allow rule.
+    ///
+    /// The right to create in the cluster covers every name.
     public func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
-        isClusterAdmin || permissions?.allows(operation, resource) == true
+        if isClusterAdmin, resource.type == .cluster { return true }
+        guard let permissions else { return isClusterAdmin }
+        guard !permissions.denies(operation, resource) else { return false }
+        return isClusterAdmin || permissions.allows(operation, resource)
+            || operation == .create && permissions.allows(.create, .cluster)
     }
 
     /// The stored name of a user or keyspace that the caller names, which may have its tenant's prefix.

@@ -33,8 +33,8 @@ extension LossPlan {
         self.init(
             "delete user \(name)",
             effects: [
-                "the user's password stops working, and its connections are closed",
-                "its ACLs stay, and apply to any new user of this name",
+                "the user's password, certificates and tokens stop working, and its connections are closed",
+                "its allow rules, group memberships and admin role are removed",
             ]
         )
         guard let tenant, case let user = ExactName(tenant.localName(of: name)),

@@ -91,7 +91,7 @@ struct Users: AsyncParsableCommand {
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "delete",
-            abstract: "Delete a user and close its connections."
+            abstract: "Delete a user with its grants, and end all its logins."
         )
 
         @Argument(help: "The user's name.")
@@ -115,11 +115,23 @@ struct Users: AsyncParsableCommand {
             }
         }
 
+        /// A user that logs in by certificate or token has no password, and exists by its grants.
+        private func exists(_ login: String, _ client: EtcdClient) async throws -> Bool {
+            if try await client.users().contains(where: { $0.name == login }) { return true }
+            let prefix = login.contains("/") ? String(login.prefix { $0 != "/" }) : nil
+            guard let tenant = try? await client.describeTenant(prefix) else { return false }
+            let user = tenant.localName(of: login)
+            if tenant.admins.contains(user) { return true }
+            return try await client.acls(tenant: prefix).acls.contains {
+                !$0.isDeny && [user, "User:" + user].contains($0.user)
+            }
+        }
+
         /// Fails as the deletion would, and returns the caller's tenant, which only its admins may read.
         private func check(_ client: EtcdClient) async throws -> TenantSummary {
             let tenant = try await client.describeTenant("")
             let local = tenant.localName(of: name)
-            guard try await client.users().contains(where: { $0.name == local }) else {
+            guard try await exists(local, client) else {
                 throw CommandFailure(
                     failure: "cannot delete user '\(Redaction.user(name))'",
                     cause: "there is no such user",

@@ -35,7 +35,7 @@ public struct Identity: Sendable, Hashable {
     /// It may use only the tenant's system keyspaces, and the user's quotas count it.
     public var isService = false
 
-    /// What the login rests on; nil for a certificate and for the node's own identities.
+    /// What the login rests on; nil for a keyspace's user and for the node's own identities.
     ///
     /// Equality ignores it, so that a user's logins share their quotas. A cache of permissions must not.
     public var proof: LoginProof?

@@ -35,6 +35,7 @@ enum ControlRecordCodec {
         case .leadersWanted: .wantLeaders
         case .userChanged: .changeUser
         case .userDropped: .dropUser
+        case .ownerDeleted: .deleteOwner
         case .nodeLocated: .locateNode
         case .memberDrained: .drainMember
         case .placedKeyspaceCreated: .createPlacedKeyspace
@@ -102,6 +103,7 @@ enum ControlRecordCodec {
         case .copiesThrottled(let throttle): encode(throttle, into: &writer)
         case .leadersWanted(let groups): encode(groups, into: &writer)
         case .userChanged(let change): encode(change, into: &writer)
+        case .ownerDeleted(let owner, let time): encode(owner, deletedAt: time, into: &writer)
         case .nodeLocated(let id, let region):
             writer.integer(id.number)
             writer.lengthPrefixed(ByteSlice(region))
@@ -177,6 +179,7 @@ enum ControlRecordCodec {
         case .throttleCopies: return .copiesThrottled(try throttle(from: &reader))
         case .wantLeaders: return .leadersWanted(try groupIDs(from: &reader))
         case .changeUser: return .userChanged(try userChange(from: &reader))
+        case .deleteOwner: return try ownerDeletion(from: &reader)
         case .dropUser: return .userDropped(try reader.lengthPrefixed().text)
         case .changeTenancy, .changeTenantAccess:
             return .tenancyChanged(try TenancyCodec.change(kind, from: &reader))

@@ -212,7 +212,7 @@ enum TenancyCodec {
         let limit = ControllerLimits.accessEntriesOfTenantMax
         tenant.access = try TenantAccess(
             groups: reader.list(limit, group),
-            revocations: reader.list(2 * limit, revocation)
+            revocations: reader.list(3 * limit, revocation)
         )
         return tenant
     }

@@ -20,7 +20,11 @@ public final class TrackedConnection: Sendable, Equatable {
         public let id: CredentialID
         public let commonName: String
 
-        public init(id: CredentialID, commonName: String) {
+        /// In milliseconds since the Unix epoch.
+        public let issuedAt: Int64
+
+        public init(id: CredentialID, commonName: String, issuedAt: Int64) {
+            self.issuedAt = issuedAt
             self.id = id
             self.commonName = commonName
         }
@@ -106,8 +110,9 @@ public final class TrackedConnection: Sendable, Equatable {
 
     public func hasRevokedCertificate(in image: MetadataImage) -> Bool {
         guard let certificate else { return false }
-        let owner = image.claimant(of: .certificate(certificate.commonName))
-        return image.tenancy.revokes(certificate.id, of: owner ?? .anonymous)
+        let owner = image.claimant(of: .certificate(certificate.commonName)) ?? .anonymous
+        return image.tenancy.revokes(certificate.id, of: owner)
+            || image.predatesDeletion(owner, issuedAt: certificate.issuedAt)
     }
 
     public static func == (left: TrackedConnection, right: TrackedConnection) -> Bool {

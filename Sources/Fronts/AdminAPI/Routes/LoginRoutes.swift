@@ -63,7 +63,7 @@ struct LoginRoutes: Sendable {
         }
         table.add(.get, "revocations", query: paged) { request, caller in
             let all = try await describe("ListRevocations", request, caller).tenant.access
-                .revocations
+                .revocations.filter { !$0.isDeletion }
             let (rows, page) = try PageRequest(request).select(
                 all.map(RevocationRow.init),
                 by: \.id

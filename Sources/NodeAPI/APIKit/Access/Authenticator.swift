@@ -124,9 +124,6 @@ public struct Authenticator: Sendable {
             caller.audit("Login", "tenant \(caller.tenantName)", .denied)
             throw APIError(.forbidden, LoginError.suspended.description)
         }
-        if case .password(let user) = claim, image.users[user.name] != user {
-            throw reject(credential, anonymous)
-        }
         guard error == nil else { throw reject(credential, anonymous) }
         connection.tracked?.note(identity)
         return caller

@@ -52,11 +52,13 @@ extension DeleteUserRequest: AdminOperation {
     public var action: String { "DeleteUser" }
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
-        Plan(.userDropped(try context.storedName(ofUser: name)), "user \(name)") { _, _ in }
+        let stored = try context.storedName(ofUser: name)
+        let now = context.node.wallClock.milliseconds
+        return Plan(.ownerDeleted(.user(stored), at: now), "user \(name)") { _, _ in }
     }
 }
 
-/// Sets and removes single credentials of a user of the caller's tenant; a user without any is deleted.
+/// Sets and removes single credentials of a user of the caller's tenant; it keeps its grants without any.
 public struct ChangeCredentials: AdminOperation {
     private let name: String
     private let credentials: [SCRAMCredential]

@@ -21,9 +21,10 @@ public struct CreateTopic: TopicOperation {
     public var action: String { "CreateTopics" }
 
     public func plan(in context: OperationContext) throws -> Plan<TopicCreation> {
-        // Create on the cluster stands for Create on every topic.
+        // Create on the cluster stands for Create on every topic that no rule denies.
         if SystemTopic.isReserved(bytes: name)
             || context.authority.permissions?.allows(.create, .cluster) != true
+            || context.authority.permissions?.denies(.create, .topic(name)) == true
         {
             try context.require(.create, .topic(name))
         }

@@ -191,7 +191,7 @@ extension OperationContext {
         for operation in needed where !authority.allows(operation, kind.resource(old)) {
             throw OperationError(denying: operation, kind.resource(old))
         }
-        guard authority.allows(.create, kind.resource(new)) || authority.allows(.create, .cluster),
+        guard authority.allows(.create, kind.resource(new)),
             old == new || authority.allows(.write, kind.resource(new))
         else { throw OperationError(denying: .create, kind.resource(new)) }
         guard kind == .topic else { return }

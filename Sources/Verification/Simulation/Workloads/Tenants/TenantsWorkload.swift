@@ -96,9 +96,9 @@ final class TenantsWorkload: SimulationComponent, Workload, TurnObserver {
             }
         }
         let logins = clients.map(\.user.login)
-        let deletions = image.users.users.map(\.name).filter { !logins.contains($0) }.map(
-            ClusterRecord.userDropped
-        )
+        let deletions = image.users.users.map(\.name).filter { !logins.contains($0) }.map {
+            ClusterRecord.ownerDeleted(.user($0), at: 0)
+        }
         return deletions
             + logins.filter { image.users[$0] == nil }.map {
                 ClusterRecord.userChanged(
