@@ -75,11 +75,18 @@ struct Controller<Handler: Reconciler>: Sendable {
     let informer: Informer<Object>
     let queue = WorkQueue<ObjectKey>()
     private let reconciler: Handler
+    private let bindings: BindingKeeper?
     private let environment: Environment
 
-    init(_ reconciler: Handler, _ informer: Informer<Object>, _ environment: Environment) {
+    init(
+        _ reconciler: Handler,
+        _ informer: Informer<Object>,
+        _ bindings: BindingKeeper?,
+        _ environment: Environment
+    ) {
         self.reconciler = reconciler
         self.informer = informer
+        self.bindings = bindings
         self.environment = environment
     }
 
@@ -90,6 +97,9 @@ struct Controller<Handler: Reconciler>: Sendable {
             var before = old?.metadata
             before?.resourceVersion = new?.metadata.resourceVersion
             if let new, before != new.metadata { await queue.add([new.key]) }
+            if old == nil || new == nil, let key = (new ?? old)?.key {
+                await bindings?.check(key.namespace)
+            }
             await related(old, new)
         }
     }

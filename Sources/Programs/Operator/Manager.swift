@@ -12,9 +12,14 @@ struct Manager: Sendable {
     private let pods: Informer<Pod>
     private let claims: Informer<PersistentVolumeClaim>
     private let sets: Informer<StatefulSet>
+    private let bindings: BindingKeeper?
     private let metrics: OperatorMetrics
 
-    init(_ environment: Environment, namespaces: [String]) {
+    init(_ environment: Environment, namespaces: [String], roleBinding: String?) {
+        let bindings = roleBinding.map {
+            BindingKeeper(name: $0, namespaces: namespaces, environment)
+        }
+        self.bindings = bindings
         func informer<Object>(selector: String? = nil) -> Informer<Object> {
             Informer(
                 environment.client,
@@ -31,21 +36,24 @@ struct Manager: Sendable {
                 directory: directory,
                 peers: peers
             )
-            return Controller(reconciler, peers, environment)
+            return Controller(reconciler, peers, bindings, environment)
         }
         clusters = Controller(
             ClusterReconciler(environment: environment),
             directory.clusters,
+            bindings,
             environment
         )
         tenants = Controller(
             TenantReconciler(environment: environment, directory: directory),
             directory.tenants,
+            bindings,
             environment
         )
         backups = Controller(
             BackupReconciler(environment: environment, directory: directory),
             informer(),
+            bindings,
             environment
         )
         keyspaces = scoped()
@@ -77,6 +85,7 @@ struct Manager: Sendable {
             group.addTask { await watchOwned(pods) }
             group.addTask { await watchOwned(claims) }
             group.addTask { await watchOwned(sets) }
+            group.addTask { await bindings?.watch() }
         }
     }
 
@@ -90,7 +99,18 @@ struct Manager: Sendable {
             group.addTask { await topics.run() }
             group.addTask { await users.run() }
             group.addTask { await backups.run() }
+            group.addTask { await bindings?.run { mayHaveResources(in: $0) } }
         }
+    }
+
+    private func mayHaveResources(in namespace: String) -> Bool {
+        func mayHave<Object>(_ informer: Informer<Object>) -> Bool {
+            informer.missingNamespaces.contains(namespace)
+                || informer.objects.contains { $0.key.namespace == namespace }
+        }
+        return mayHave(clusters.informer) || mayHave(tenants.informer)
+            || mayHave(keyspaces.informer)
+            || mayHave(topics.informer) || mayHave(users.informer) || mayHave(backups.informer)
     }
 
     private func watchOwned<Object>(_ informer: Informer<Object>) async {

@@ -60,6 +60,11 @@ public struct StatefulSet: KubernetesObject {
     public var status: Status?
 }
 
+public struct RoleBinding: KubernetesObject {
+    public static let type = ResourceType("rbac.authorization.k8s.io/v1", "RoleBinding")
+    public var metadata: ObjectMeta
+}
+
 public struct Secret: KubernetesObject, CustomStringConvertible {
     public static let type = ResourceType("v1", "Secret")
     public var metadata: ObjectMeta

@@ -84,6 +84,15 @@ public struct KubernetesClient: Sendable {
         try await ifFound { try await send(.GET, type.path(of: key)) }.map(Self.metadata)
     }
 
+    public func isDeleting(namespace name: String) async throws -> Bool {
+        struct Namespace: Decodable { let status: Status }
+        struct Status: Decodable { let phase: String }
+        let found: Namespace = try Self.decode(
+            await send(.GET, "/api/v1/namespaces/\(name.percentEncoded)")
+        )
+        return found.status.phase == "Terminating"
+    }
+
     /// Reads a collection in pages; a nil namespace selects all.
     public func list<Object: KubernetesObject>(
         _: Object.Type,

@@ -11,7 +11,7 @@ from harness.kube.martlet_operator import NAME, ManagedCluster, Operator
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 TEAMS = [f"team-{number}" for number in range(99)]
-KINDS = 9
+KINDS = 10
 
 
 def wait_for_topics(kube, count):

@@ -61,6 +61,9 @@ spec:
             {{- range .Values.watchNamespaces }}
             - --namespace={{ . }}
             {{- end }}
+            {{- if .Values.watchNamespaces }}
+            - --role-binding={{ include "martlet-operator.globalName" . }}
+            {{- end }}
           env:
             - name: HOSTNAME
               valueFrom:
