@@ -167,16 +167,14 @@ public actor BackupJobs {
         let (readable, unreadable) = try await options.repository.summaries(of: [id])
         if let damaged = unreadable.first { throw damaged.error }
         guard let found = readable.first, try await owner().mayOwn(found) else { return nil }
-        var plan = try await options.repository.planDeletion(of: id)
         if try await cluster.metadata().backupsBeingRestored.contains(id) {
-            plan.add(
-                .loss,
-                "unfinished-restore",
-                "a restore of backup \(id) is unfinished, and could not be resumed",
+            throw CLIError(
+                failure: "refusing to delete backup \(id)",
+                cause: "a restore of it is unfinished",
                 fix: "resume or cancel the job, which 'martlet backup jobs' lists"
             )
         }
-        return plan
+        return try await options.repository.planDeletion(of: id)
     }
 
     /// Carries out an approved `planDeletion(of:)`.

@@ -28,20 +28,17 @@ extension MirrorReport {
                     + "to avoid any that the source issues"
             )
         }
-        var reasons = Dictionary(grouping: differences, by: \.kind).mapValues {
-            $0.map(\.description).abridged(separator: "; ")
-        }
-        if let sourceProblem {
-            reasons[.unreadSource] =
-                isFailover
-                ? "without --source nothing is compared: its latest writes are lost, and all that has no copy"
-                : "the source cannot be compared: \(sourceProblem)"
+        if isFailover {
+            plan.effects.append(
+                "without --source nothing is compared: its latest writes are lost, and all that has no copy"
+            )
         }
         for kind in Difference.Kind.allCases {
-            guard let text = reasons[kind] else { continue }
-            kind.add(text, to: &plan)
-            if isFailover, kind != .incomplete { plan.accept(plan.risks.suffix(1).map(\.name)) }
+            let found = differences.filter { $0.kind == kind }.map(\.description)
+            guard !found.isEmpty else { continue }
+            kind.add(found.abridged(separator: "; "), to: &plan)
         }
+        if isFailover { plan.accept(plan.namesToAccept.filter { $0 != "incomplete-copy" }) }
         if let uncopiable {
             let fix = "restore them from a backup after the promotion, and accept this risk"
             plan.add(.loss, CachePrefixResource.dataRisk, uncopiable, fix: fix)
@@ -53,18 +50,25 @@ extension MirrorReport {
         }
         return plan
     }
+
+    /// Why the comparison with the source is incomplete, which only a failover can do without.
+    public var comparisonFailure: (cause: String, fix: String)? {
+        let unread = differences.filter { $0.kind == .unreadSource }.map(\.description)
+        if let problem = sourceProblem ?? unread.first {
+            let fix = "check the source's endpoints, CA file and login"
+            return ("the source cannot be compared: \(problem)", fix)
+        }
+        guard !selectionProblems.isEmpty else { return nil }
+        let fix = "name what to compare with --topics and --keyspaces"
+        return (selectionProblems.abridged(separator: "; "), fix)
+    }
 }
 
 extension MirrorReport.Difference.Kind {
     fileprivate func add(_ text: String, to plan: inout LossPlan) {
         let wait = "stop the source's clients, and let the mirror run until it has caught up"
         switch self {
-        case .unreadSource:
-            let fix = "check the source's endpoints, CA file and login"
-            plan.add(.unknown, "unread-source", text, fix: fix)
-        case .unknownSelection:
-            let fix = "name what to compare with --topics and --keyspaces"
-            plan.add(.unknown, "mirror-selection", text, fix: fix)
+        case .unreadSource, .unknownSelection: break
         case .incomplete:
             plan.add(.loss, "incomplete-copy", text, fix: "let the mirror or restore finish")
         case .blocked:

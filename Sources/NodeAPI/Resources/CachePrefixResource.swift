@@ -110,15 +110,16 @@ public struct CachePrefixResource: Codable, Sendable, Equatable {
     }
 
     /// What is deleted when the prefix gets these settings; dropping volatile keys does not count.
-    public func losses(since current: CachePrefixResource?) -> [String] {
-        var losses: [String] = []
+    public func plan(since current: CachePrefixResource?) -> LossPlan {
+        var plan = LossPlan("make prefix '\(name)' \(mode.rawValue)")
         if current?.mode == .durable, mode != .durable {
-            losses.append("its durable keys are deleted")
+            let fix = "declare the prefix as durable"
+            plan.add(.loss, Self.dataRisk, "its durable keys are deleted", fix: fix)
         }
         if compact == true, current?.compact != true || current?.keyspace != keyspace {
-            losses.append("the cache discards the history of all of keyspace \(keyspace ?? "")")
+            plan.effects = ["the cache discards the history of all of keyspace \(keyspace ?? "")"]
         }
-        return losses
+        return plan
     }
 }
 

@@ -26,14 +26,29 @@ public struct Change: Codable, Sendable, Equatable {
     public let name: String
     public let fields: [Field]
 
-    /// The server's ``DataLoss`` verdict on a topic's update, or a cache prefix's losses; older servers send none.
+    /// Such as `acme/orders`, or `acme` for a tenant and its overall quotas.
+    public var path: String {
+        kind == .tenant || kind == .quotas && name.isEmpty ? tenant : "\(tenant)/\(name)"
+    }
+
+    /// What the change discards, apart from a deleted resource itself; older servers send none.
     public var losses: [String]?
 
-    /// The ways in which the change deletes records or keys, or may do so if the server gave no verdict.
-    public var expectedLosses: [String] {
-        if kind == .cachePrefix { return losses ?? [] }
+    /// Those of `losses` that need consent by name.
+    public var risks: [LossPlan.Risk]?
+
+    /// The losses, or those that a topic's update may have if the server gave no verdict.
+    public var expectedLosses: [String] { losses ?? possibleLosses }
+
+    /// What a topic's update may delete, judging by the names of its settings.
+    public var possibleLosses: [String] {
         guard kind == .topic, action == .update else { return [] }
-        return losses ?? DataLoss.possible(changing: fields.map(\.name))
+        return Retention.possibleLosses(changing: fields.map(\.name))
+    }
+
+    public mutating func addLosses(of plan: LossPlan) {
+        losses = (losses ?? []) + plan.sentences
+        if !plan.risks.isEmpty { risks = (risks ?? []) + plan.risks }
     }
 
     public var isDestructive: Bool { action == .delete || !(expectedLosses + accessLosses).isEmpty }
@@ -55,13 +70,19 @@ extension LossPlan {
         let count = changes.count(where: \.isDestructive)
         self.init("make \(Count.of(count, "destructive change"))")
         for change in changes {
-            let subject = "\(change.kind) \(change.tenant)/\(change.name)"
+            let subject = "\(change.kind) \(change.path)"
+            let risks = change.risks ?? []
             if change.action == .delete {
                 let hasData =
-                    [.topic, .keyspace].contains(change.kind) || !change.expectedLosses.isEmpty
+                    [.topic, .keyspace].contains(change.kind)
+                    || risks.contains { $0.name == CachePrefixResource.dataRisk }
                 effects.append("\(subject) is deleted" + (hasData ? "; \(recovery.sentence)" : ""))
             }
-            effects += change.expectedLosses.map { "\(subject): \($0)" }
+            for risk in risks {
+                add(risk.kind, risk.name, "\(subject): \(risk.description)", fix: risk.fix)
+            }
+            effects += change.expectedLosses.filter { !risks.map(\.description).contains($0) }
+                .map { "\(subject): \($0)" }
             effects += change.accessLosses.map { "tenant \(change.tenant): \($0)" }
         }
     }
@@ -105,9 +126,19 @@ public struct ApplyRequest: Codable, Sendable {
     /// The ID of a dry run's plan; the request fails if it would now make other changes.
     public var planId: String?
 
+    /// The names of the risks to accept.
+    public var accept: [String]?
+
     public init(_ manifest: Manifest, prune: Bool) {
         tenants = manifest.tenants
         self.prune = prune
+    }
+
+    /// Turns this into the request for exactly the changes of a dry run, whose plan has been approved.
+    public mutating func confirm(_ preview: ApplyResponse) {
+        (dryRun, planId) = (false, preview.planId)
+        // Older servers reject the field, and find no risks.
+        accept = preview.plan.flatMap { $0.risks.isEmpty ? nil : $0.risks.map(\.name) }
     }
 }
 

@@ -13,7 +13,7 @@ public struct LossPlan: Sendable, Equatable, Codable {
 
         public let kind: Kind
 
-        /// The word that accepts it, such as `tiered-records`; scripts depend on it, so it never changes.
+        /// The word that accepts it, such as `tiered-records`; scripts depend on it.
         public let name: String
 
         /// A sentence that says what is lost, or what could not be checked and why.
@@ -30,18 +30,31 @@ public struct LossPlan: Sendable, Equatable, Codable {
         }
     }
 
+    /// The risk of a setting that deletes stored records or offsets.
+    public static let retentionRisk = "retention"
+
+    /// The risk of removing a rule that rejects requests, by leaving it out.
+    public static let accessRisk = "wider-access"
+
+    /// The risk of data outside the regions that it is pinned to.
+    public static let regionRisk = "region-rules"
+
     /// The operation as a verb phrase, such as "delete topic orders".
     public let action: String
 
     /// Sentences about what the request itself asks to discard, which need no further consent.
     public var effects: [String]
 
-    public private(set) var risks: [Risk] = []
+    public private(set) var risks: [Risk]
 
-    public init(_ action: String, effects: [String] = []) {
+    public init(_ action: String, effects: [String] = [], risks: [Risk] = []) {
         self.action = action
         self.effects = effects
+        self.risks = risks
     }
+
+    /// The effects and the descriptions of the risks.
+    public var sentences: [String] { effects + risks.map(\.description) }
 
     /// Whether nothing is discarded, so that there is nothing to confirm.
     public var isEmpty: Bool { effects.isEmpty && risks.isEmpty }

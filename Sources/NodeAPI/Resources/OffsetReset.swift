@@ -67,7 +67,7 @@ public struct OffsetReset: Sendable {
             )
         }
         let action = "reset \(owner) in \(Count.of(moves.count, "partition")) of \(topic)"
-        plan = Self.plan(action, moves, to: position, now: Date().milliseconds)
+        plan = try Self.plan(action, moves, to: position, now: Date().milliseconds)
     }
 
     /// The offsets to commit; throws if another topic has taken the name since they were resolved.
@@ -82,12 +82,13 @@ public struct OffsetReset: Sendable {
         }
     }
 
+    /// Throws if a position past the end, which is probably mistyped, would skip records.
     static func plan(
         _ action: String,
         _ moves: [Move],
         to position: RecordPosition,
         now: Int64
-    ) -> LossPlan {
+    ) throws(KafkaClientError) -> LossPlan {
         let replayed = Int(moves.map { max(0, -$0.skipped) }.saturatingSum)
         let effect = "this skips \(unread(in: moves)) and replays \(Count.of(replayed, "record"))"
         var plan = LossPlan(action, effects: [effect])
@@ -107,16 +108,14 @@ public struct OffsetReset: Sendable {
             problem = "the time is in the future"
         case .start, .end, .beforeEnd, .time, .ago: return plan
         }
-        if beyond.contains(where: { $0.skipped > 0 }) {
-            plan.add(
-                .loss,
-                "past-end",
-                "\(problem), so \(unread(in: beyond)) would be skipped",
-                fix: "give an offset that exists, a past time with its zone, or 'end'"
+        guard !beyond.contains(where: { $0.skipped > 0 }) else {
+            throw .refused(
+                .invalidRequest,
+                "\(problem), so \(unread(in: beyond)) would be skipped: "
+                    + "give an offset that exists, a past time with its zone, or 'end'"
             )
-        } else if !beyond.isEmpty {
-            plan.effects.append("\(problem), so the end is used")
         }
+        if !beyond.isEmpty { plan.effects.append("\(problem), so the end is used") }
         return plan
     }
 

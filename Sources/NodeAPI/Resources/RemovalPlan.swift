@@ -28,12 +28,10 @@ extension KeyspaceAPI {
         } catch {
             guard error.isUnimplemented else { throw error }
             guard try await mayHaveLocalObjects() else { return plan }
-            plan.add(
-                .unknown,
-                "unchecked",
-                "this server is too old to tell which tiered records and backups only the member has",
-                fix: "upgrade the nodes first"
-            )
+            for (name, data) in [("tiered-records", "tiered records"), ("backups", "backups")] {
+                let text = "this server is too old to tell which \(data) only the member has"
+                plan.add(.unknown, name, text, fix: "upgrade the nodes first")
+            }
         }
         return plan
     }

@@ -16,6 +16,9 @@ public struct TenantState: Sendable {
     /// The tenant's regions, which the cluster gives to its topics and keyspaces that name none.
     public var regions: [String] = []
 
+    /// Whether a resource without ACLs is open to everyone, as it is until the cluster is secured.
+    public var isOpen = false
+
     public init() {}
 }
 
@@ -50,7 +53,7 @@ public struct TenantPlanner {
         planner.planUserQuotas()
         try planner.planUsers()
         planner.planKeyspaces()
-        try planner.planCachePrefixes(prune: prune)
+        planner.planCachePrefixes()
         try planner.planTopics()
         planner.planACLs()
         return planner.changes + (prune ? planner.deletions : [])
@@ -62,18 +65,14 @@ public struct TenantPlanner {
         _ name: String,
         _ fields: [Change.Field?] = [],
         _ operation: PlannedChange.Operation,
-        losses: [String]? = nil
+        losses: LossPlan? = nil
     ) {
         let fields = fields.compactMap(\.self)
         guard action != .update || !fields.isEmpty else { return }
-        let change = Change(
-            action: action,
-            kind: kind,
-            tenant: tenant,
-            name: name,
-            fields: fields,
-            losses: losses
-        )
+        var change = Change(action: action, kind: kind, tenant: tenant, name: name, fields: fields)
+        for plan in [losses, LossPlan(removingRules: change)] {
+            if let plan, !plan.isEmpty { change.addLosses(of: plan) }
+        }
         let planned = PlannedChange(change: change, operation: operation)
         guard action == .delete else { return changes.append(planned) }
         // A prefix flushes its writes to a keyspace that may be deleted too.
@@ -175,7 +174,7 @@ public struct TenantPlanner {
         }
     }
 
-    private mutating func planCachePrefixes(prune: Bool) throws(ManifestError) {
+    private mutating func planCachePrefixes() {
         guard let prefixes = desired.cachePrefixes else { return }
         var existing = Dictionary(
             uniqueKeysWithValues: (current.cachePrefixes ?? []).map { (ExactName($0.name), $0) }
@@ -183,12 +182,6 @@ public struct TenantPlanner {
         for given in prefixes {
             var old = existing.removeValue(forKey: ExactName(given.name))
             let new = given.completed(from: old)
-            guard prune || old?.mode != .durable || new.mode == .durable else {
-                throw ManifestError(
-                    "cache prefix '\(new.name)' is durable, and another mode deletes its keys, which needs --prune",
-                    isConflict: true
-                )
-            }
             if new.regions == [] { old?.omitRegions(inheritedFrom: state.regions) }
             let fields: [Change.Field?] = [
                 .value("mode", old?.mode.rawValue, new.mode.rawValue),
@@ -202,7 +195,7 @@ public struct TenantPlanner {
                 .value("leader-region", old.map { $0.leaderRegion ?? "" }, new.leaderRegion),
             ]
             let (action, losses) = (
-                old == nil ? Change.Action.create : .update, new.losses(since: old)
+                old == nil ? Change.Action.create : .update, new.plan(since: old)
             )
             add(action, .cachePrefix, new.name, fields, .setCachePrefix(new), losses: losses)
         }
@@ -214,7 +207,7 @@ public struct TenantPlanner {
                 name.text,
                 [],
                 .setCachePrefix(new),
-                losses: new.losses(since: old)
+                losses: new.plan(since: old)
             )
         }
     }
@@ -268,7 +261,9 @@ public struct TenantPlanner {
         }
         let wanted = Set(acls)
         for acl in current.acls ?? [] where !wanted.contains(acl) {
-            add(.delete, .acl, "\(acl)", [], .removeACL(acl))
+            let isLast = state.isOpen && !wanted.contains { $0.hasResource(of: acl) }
+            let losses = LossPlan(dropping: acl, opensResource: isLast)
+            add(.delete, .acl, "\(acl)", [], .removeACL(acl), losses: losses)
         }
     }
 }

@@ -97,12 +97,14 @@ extension AdminClient {
     public func setUserGroup(
         _ name: String,
         members: [String],
-        tenant: String?
+        tenant: String?,
+        accepting risks: [String] = []
     ) async throws(AdminError) {
+        let query = [
+            "tenant": tenant, "accept": risks.isEmpty ? nil : risks.joined(separator: ","),
+        ]
         try await send(
-            AdminRequest(.PUT, "user-groups", name, query: ["tenant": tenant]).with([
-                "members": members
-            ])
+            AdminRequest(.PUT, "user-groups", name, query: query).with(["members": members])
         )
     }
 }

@@ -19,20 +19,18 @@ extension AdminClient {
         return try await call(request)
     }
 
-    /// Creates and changes what `desired` lists in an existing tenant, and returns the changes.
+    /// Creates and changes what `desired` lists in an existing tenant.
     ///
-    /// It deletes no resource, and fails with `notFound` if the tenant does not exist.
-    @discardableResult
-    public func converge(
-        _ desired: TenantResource,
-        isDryRun: Bool = false
-    ) async throws(AdminError) -> [Change] {
-        let plan = try await plan(desired)
-        if !isDryRun { try await apply(plan, of: desired) }
-        return plan.changes
+    /// It deletes no resource, takes no risk, and fails with `notFound` if the tenant does not exist.
+    public func converge(_ desired: TenantResource) async throws(AdminError) {
+        let preview = try await plan(desired)
+        if let losses = preview.plan, !losses.risks.isEmpty {
+            throw .rejected(.conflict, message: losses.refusalCause)
+        }
+        try await apply(preview, of: desired)
     }
 
-    /// The first step of ``converge(_:isDryRun:)``, which changes nothing.
+    /// The first step of ``converge(_:)``, which changes nothing.
     public func plan(_ desired: TenantResource) async throws(AdminError) -> ApplyResponse {
         var request = ApplyRequest(Manifest(tenants: [desired]), prune: false)
         request.dryRun = true
@@ -43,11 +41,11 @@ extension AdminClient {
         return plan
     }
 
-    /// Makes exactly the planned changes, or fails with `conflict`.
+    /// Makes exactly the planned changes, despite their risks, or fails with `conflict`.
     public func apply(_ plan: ApplyResponse, of desired: TenantResource) async throws(AdminError) {
         guard !plan.changes.isEmpty else { return }
         var request = ApplyRequest(Manifest(tenants: [desired]), prune: false)
-        request.planId = plan.planId
+        request.confirm(plan)
         _ = try await apply(request)
     }
 
@@ -129,8 +127,17 @@ extension AdminClient {
         try await send(AdminRequest(.POST, "topics", query: ["tenant": tenant]).with(topic))
     }
 
-    public func update(_ topic: TopicUpdate, in tenant: String?) async throws(AdminError) {
-        let body = TopicPatch(partitions: topic.partitions, settings: topic.settings)
+    public func update(
+        _ topic: TopicUpdate,
+        in tenant: String?,
+        accepting risks: [String] = []
+    ) async throws(AdminError) {
+        let accept = risks.isEmpty ? nil : risks
+        let body = TopicPatch(
+            partitions: topic.partitions,
+            settings: topic.settings,
+            accept: accept
+        )
         try await send(
             AdminRequest(.PATCH, "topics", topic.name, query: ["tenant": tenant]).with(body)
         )
@@ -142,13 +149,18 @@ extension AdminClient {
             != nil
     }
 
+    public func cachePrefixes(in tenant: String?) async throws(AdminError) -> [CachePrefixResource]
+    {
+        let request = AdminRequest(.GET, "cache", "prefixes", query: ["tenant": tenant])
+        let page: Page<CachePrefixResource>? = try await sendIfFound(request)?.decode()
+        return page?.items ?? []
+    }
+
     public func cachePrefix(
         _ prefix: String,
         in tenant: String?
     ) async throws(AdminError) -> CachePrefixResource? {
-        let request = AdminRequest(.GET, "cache", "prefixes", query: ["tenant": tenant])
-        let page: Page<CachePrefixResource>? = try await sendIfFound(request)?.decode()
-        return page?.items.first { $0.name.utf8.elementsEqual(prefix.utf8) }
+        try await cachePrefixes(in: tenant).first { $0.name.utf8.elementsEqual(prefix.utf8) }
     }
 
     /// Creates or changes a prefix; it fails instead of deleting a durable one's keys.
@@ -303,6 +315,7 @@ private struct Page<Item: Decodable>: Decodable {
 private struct TopicPatch: Encodable {
     let partitions: Int32?
     let settings: [String: String?]
+    let accept: [String]?
 }
 
 /// The part of the response to `GET /api/v1/topics/{name}` that is configuration.

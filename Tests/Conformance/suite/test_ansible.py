@@ -248,7 +248,7 @@ def test_a_founder_with_a_new_disk_joins_only_after_its_removal(cluster):
     cluster.hosts["n2"].shell("systemctl stop martlet; find /var/lib/martlet -mindepth 1 -delete")
     cluster.run("--limit", "n2", fails="martlet cluster remove n2")
     assert cluster.hosts["n2"].shell("ls -A /var/lib/martlet").stdout == ""
-    cluster.admin("cluster", "remove", "n2", "--yes", "--accept", "unchecked")
+    cluster.admin("cluster", "remove", "n2", "--yes", "--accept", "tiered-records,backups")
     cluster.run("--limit", "n2")
     cluster.check_cluster()
 

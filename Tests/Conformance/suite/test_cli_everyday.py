@@ -46,12 +46,12 @@ def test_a_transaction_that_is_invalid_unconfirmed_or_a_dry_run_changes_nothing(
     assert (result["succeeded"], result["responses"][0]["kvs"][0]["value"]) == (True, "kept")
 
 
-def test_a_transaction_deletes_a_services_state_only_on_request(make_cluster, tmp_path, name):
+def test_a_transaction_never_deletes_a_services_state(make_cluster, tmp_path, name):
     single = make_cluster(1, flags=["--admin-api", "anonymous"])
     (tmp_path / "a.avsc").write_text('"string"')
     single.cli("schema", "register", name, tmp_path / "a.avsc")
     done = single.cli("kv", "txn", "--keyspace", "__martlet_schemas", input="\ndel a\n\n\n", check=False)
-    assert (done.returncode, "--accept service-state" in done.stderr) == (1, True), done.stderr
+    assert (done.returncode, "service's own commands" in done.stderr) == (1, True), done.stderr
 
 
 def test_a_granted_lease_holds_keys(single, name):

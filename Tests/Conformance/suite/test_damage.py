@@ -132,7 +132,7 @@ def test_a_replica_that_missed_a_compaction_has_the_only_copy(make_cluster):
     # Offset 21 shares a block with offset 20, and comes back with it.
     write([1001, 1021, *range(450, 1000)])
     settings = ["cleanup.policy=compact", "min.cleanable.dirty.ratio=0", "segment.ms=1000"]
-    cluster.cli("topic", "set", "orders", *settings, "max.compaction.lag.ms=1000", "--yes")
+    cluster.cli("topic", "set", "orders", *settings, "max.compaction.lag.ms=1000", "--accept=retention")
     wait_until(lambda: not holds_record(damaged, marker(1)), "a compaction", 120)
     lost.kill()
     damaged.stop()

@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import struct
 import subprocess
 
@@ -22,7 +23,7 @@ HOUR = 3_600_000
 @pytest.fixture(scope="module")
 def cluster(make_module_cluster):
     cluster = make_module_cluster(3, flags=["--admin-api", "anonymous"])
-    cluster.cli("cluster", "config", "set", "log.retention.hours=2")
+    cluster.cli("cluster", "config", "set", "log.retention.hours=2", "--accept=retention")
     return cluster
 
 
@@ -63,10 +64,11 @@ def test_every_path_names_the_same_loss(cluster, name, tmp_path, old, new, loss)
     losses = api.patch(f"topics/{name}", {"settings": changes, "dry_run": True})["losses"]
     assert [loss in each for each in losses] == ([True] if loss else [])
     words = [f"{key}={value or ''}" for key, value in changes.items()]
-    warnings = cluster.cli("topic", "set", name, *words, "--dry-run").stderr
-    assert warnings.splitlines() == [f"warning: {each}" for each in losses]
+    warnings = cluster.cli("topic", "set", name, *words, "--dry-run", "--accept=retention").stderr
+    assert re.findall("^warning: (.*)", warnings, re.M) == losses
     assert own_settings(cluster, name) == old
-    [change] = json.loads(run(*apply_command(cluster, tmp_path, name, new), "-o", "json").stdout)["changes"]
+    command = apply_command(cluster, tmp_path, name, new)
+    [change] = json.loads(run(*command, "--accept=retention", "-o", "json").stdout)["changes"]
     assert (change["losses"], change["destructive"]) == (losses, bool(loss))
     assert own_settings(cluster, name).keys() == new.keys()
 
@@ -82,7 +84,7 @@ def test_on_a_terminal_apply_asks_only_before_a_loss(cluster, name, tmp_path):
         controller, terminal = pty.openpty()
         with open(controller), open(terminal):
             os.write(controller, f"{answer}\n".encode())
-            command = apply_command(cluster, tmp_path, name, settings)
+            command = [*apply_command(cluster, tmp_path, name, settings), "--accept=retention"]
             status = subprocess.call(
                 command, stdin=terminal, stderr=terminal, env=environment({}), timeout=90
             )

@@ -232,7 +232,7 @@ def test_the_only_replica_of_a_partition_is_not_given_up(kube, release):
     members = release.wait_healthy(3)
     release.cli("topic", "create", "fragile", "-p", 6, "-r", 1)
     lose_volumes(release, 2)
-    wait_until(lambda: "--force" in release.logs(2), "the rejected removal")
+    wait_until(lambda: "offline-partitions" in release.logs(2), "the rejected removal")
     assert members["martlet-2"] in release.cli("cluster", "health", "-o", "json", check=False).stdout
     release.cli("topic", "delete", "fragile", "--yes")
     assert release.wait_healthy(3)["martlet-2"] != members["martlet-2"]

@@ -63,6 +63,6 @@ def test_imported_acls_grant_no_more_than_the_sources(sides):
     assert states() == ["skipped", "skipped", "missing", "skipped"]
     mapped = ("--user", "bob=User:CN=bob", "--user", "eve=O=Acme")
     assert states(*mapped, "--dry-run") == ["skipped", "missing", "missing", "missing"]
-    assert states("--force") == ["skipped", "skipped", "imported", "skipped"]
+    assert states("--accept=wider-access") == ["skipped", "skipped", "imported", "skipped"]
     assert states(*mapped, "--include-admins", code=0) == ["imported", "present", "imported", "imported"]
     assert "eve deny read topic o prefixed *" in " ".join(target.cli("acl", "list").stdout.split())

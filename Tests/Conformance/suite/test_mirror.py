@@ -13,7 +13,7 @@ from confluent_kafka.admin import AdminClient, NewPartitions
 from harness import regions as shared
 from harness.etcd import rpc
 from harness.kafka import create_topic, delete_records, produce, wait_for_leaders
-from harness.mirror import Operator, wait_for_log
+from harness.mirror import Operator, advised_consent, wait_for_log
 from harness.real_etcd import RealEtcd
 from harness.regions import (
     BOTH,
@@ -218,7 +218,7 @@ def test_keyspaces_are_copied_from_and_to_etcd(operator, tmp_path, east, west):
         wait_for_log(onward, "another client has written to the target")
         refused = operator.cli("mirror", "promote", *outward, "--timeout", "30", check=False)
         assert "--accept blocked-copy" in refused.stderr
-        operator.cli("mirror", "promote", *outward, "--timeout", "30", "--force")
+        operator.cli("mirror", "promote", *outward, "--timeout", "30", *advised_consent(refused))
         onward.finish()
         for client in (middle, last):
             attached = client.lease.LeaseTimeToLive(rpc.LeaseTimeToLiveRequest(ID=lease, keys=True))

@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 from contextlib import ExitStack
 
 import grpc
@@ -114,18 +113,17 @@ def test_each_missing_item_stops_a_switch_until_it_is_copied(make_switch, kinds,
 
 
 @pytest.mark.parametrize("flags", [(), pytest.param(("--keep-revisions",), marks=long)])
-def test_an_unread_source_must_be_accepted_and_its_revisions_are_skipped(make_switch, flags):
+def test_an_unread_source_needs_a_failover_and_its_revisions_are_skipped(make_switch, flags):
     switch = make_switch(*flags)
     switch.mirror.stop()
     lost = switch.east.etcd().put(b"key", b"lost").header.revision
     kafka = side("source", switch.east)[0]
     for source in ((kafka,), (kafka, f"--source-etcd-endpoints=127.0.0.1:{free_port()}")):
         refused = switch.run("promote", *source, *switch.target)
-        assert (refused.returncode, "--accept unread-source" in refused.stderr) == (1, True), refused.stderr
-    assert "--accept mirror-selection" in switch.run("promote", kafka, switch.target[0]).stderr
+        assert (refused.returncode, "give no source flag" in refused.stderr) == (1, True), refused.stderr
+    assert "--topics and --keyspaces" in switch.run("promote", kafka, switch.target[0]).stderr
     assert setting(switch.west, "orders", "import.source")
-    advised = " ".join(re.findall(r"--accept [a-z-]+", refused.stderr)).split()
-    switch.operator.cli("mirror", "promote", *source, *switch.target, *advised)
+    switch.operator.cli("mirror", "promote", *switch.target)
     switch.west.nodes[0].kill()
     switch.west.start()
     target = switch.west.etcd()
@@ -193,8 +191,8 @@ def test_a_selection_that_is_too_long_to_store_is_unknown(make_switch):
     switch = make_switch("--exclude-topics", "x" * 2000)
     switch.mirror.stop()
     create_topic(switch.east, "new")
-    refused = switch.run("promote", *switch.both).stderr
-    assert "--accept mirror-selection" in refused and "topic 'new'" in refused
+    refused = switch.run("promote", *switch.both)
+    assert "--topics and --keyspaces" in refused.stderr and "topic 'new'" in refused.stdout
 
 
 @long

@@ -17,7 +17,7 @@ from confluent_kafka.admin import (
 
 from harness.etcd import rpc
 from harness.kafka import create_topic, produce
-from harness.mirror import Operator, side, wait_for_log
+from harness.mirror import Operator, advised_consent, side, wait_for_log
 from harness.real_etcd import RealEtcd
 from harness.regions import commit, committed, keys, records, setting
 from harness.system import Process, wait_until
@@ -87,7 +87,7 @@ def test_a_planned_promotion_refuses_on_each_difference(operator, east, west, bo
     refused = operator.cli("mirror", "promote", *selection, "--yes", check=False)
     assert (refused.returncode, "refusing to promote" in refused.stderr) == (1, True)
     assert setting(west, topic, "import.source")
-    operator.cli("mirror", "promote", *selection, "--yes", "--force")
+    operator.cli("mirror", "promote", *selection, "--yes", *advised_consent(refused))
     assert not setting(west, topic, "import.source")
 
 
@@ -110,8 +110,7 @@ def test_a_copy_expires_only_what_is_old_and_gone_from_the_source(operator, east
         wait_until(lambda kept=kept: [record[4] for record in records(west, topic)] == kept, "the deletion")
     mirror.stop()
 
-    failover = (f"--source-kafka-endpoints=127.0.0.1:{free_port()}", *side("target", west), "--topics", topic)
-    failover += ("--accept", "unread-source", "--accept", "uncopied-data")
+    failover = (*side("target", west), "--topics", topic, "--accept", "uncopied-data")
     operator.cli("mirror", "promote", *failover, "--yes")
     assert {name: setting(west, topic, name) for name in limits} == limits
     west.cli("topic", "set", topic, "retention.ms=-1")

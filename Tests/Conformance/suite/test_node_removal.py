@@ -81,7 +81,7 @@ def test_replacing_nodes_while_one_is_down(make_cluster):
     assert [len(partition.replicas) for partition in partitions(cluster, "triple")] == [3, 3, 3]
 
 
-def test_losing_a_partition_needs_force(make_cluster):
+def test_losing_a_partition_needs_consent(make_cluster):
     cluster = make_cluster(3, secured=True)
     third = cluster.nodes[2]
     fill(cluster, "single", 1)
@@ -100,7 +100,8 @@ def test_losing_a_partition_needs_force(make_cluster):
         assert "triple" not in done.stderr
     assert "n3" in status(cluster)
 
-    assert "partitions left offline: 1" in cluster.cli("cluster", "remove", "n3", "--force").stdout
+    removal = cluster.cli("cluster", "remove", "n3", "--accept", "offline-partitions")
+    assert "partitions left offline: 1" in removal.stdout
     assert "n3" not in status(cluster)
     assert_whole(cluster, "triple")
     cluster.cli("topic", "delete", "single", "--yes")

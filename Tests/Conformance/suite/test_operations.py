@@ -75,7 +75,7 @@ def test_only_an_admin_shortens_a_system_topic(tenants, topic):
 
     root.patch(path, {"settings": {"retention.bytes": None}})
     inherited = user.cli(
-        "cluster", "config", "set", "log.retention.bytes=1", "--yes", role="kafka", check=False
+        "cluster", "config", "set", "log.retention.bytes=1", "--accept=retention", role="kafka", check=False
     )
     assert "only a cluster admin" in inherited.stderr
 

@@ -142,10 +142,10 @@ def test_mistakes_lose_nothing(make_cluster, tmp_path):
     assert "outside the regions of keyspace far" in refusal(own, "--from", other.data)
     (other.data / "objects").mkdir(exist_ok=True)
     (other.data / "objects/tiered").write_text("records")
-    assert "--accept local-objects" in refusal(own, *words)
+    assert "--accept tiered-records" in refusal(own, *words)
     (own.data / "objects").mkdir(exist_ok=True)
     (own.data / "objects/tiered").write_text("rec")
-    assert "--accept local-objects" in refusal(own, *words)
+    assert "--accept tiered-records" in refusal(own, *words)
     shutil.copytree(other.data / "objects", own.data / "objects", dirs_exist_ok=True)
     shell = Shell(tmp_path / "shell", MARTLET, {"--endpoints": own.etcd})
     line = shlex.join(map(str, command(own, *words)))
@@ -299,7 +299,7 @@ def test_an_encrypted_and_compacted_topic_is_repaired(make_cluster, tmp_path, is
     produce(cluster, "orders", changes)
     first = {node: min(find_paths(node.data, "segments/*.log")) for node in cluster.running}
     settings = ["cleanup.policy=compact", "min.cleanable.dirty.ratio=0", "segment.ms=1000"]
-    cluster.cli("topic", "set", "orders", *settings, "max.compaction.lag.ms=1000", "--yes")
+    cluster.cli("topic", "set", "orders", *settings, "max.compaction.lag.ms=1000", "--accept=retention")
     wait_until(lambda: not any(path.exists() for path in first.values()), "a compaction", 120)
     for node in cluster.running:
         node.kill()

@@ -116,7 +116,7 @@ def test_a_pause_keeps_expired_records_until_it_is_resumed(make_cluster):
     # An older mirror does not trim its copy.
     cluster.cli("topic", "set", "other", "import.source=mirror:a/b")
     for topic in ("keptTopic", "copy", "other"):
-        cluster.cli("topic", "set", topic, "retention.ms=1000")
+        cluster.cli("topic", "set", topic, "retention.ms=1000", "--accept=retention")
     node.restart()
     wait_until(lambda: not consume(cluster, "other"), "retention to run")
     assert len(consume(cluster, "keptTopic")) == len(consume(cluster, "copy")) == 1

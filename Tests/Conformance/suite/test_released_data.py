@@ -138,7 +138,7 @@ def check_retention_keeps_unset_timestamps(cluster, expected):
         for name in ("unset-max-timestamp", "no-timestamps")
     }
     for topic in topics:
-        cluster.cli("topic", "set", topic, f"retention.ms={retention}")
+        cluster.cli("topic", "set", topic, f"retention.ms={retention}", "--accept=retention")
     cluster.cli("cluster", "config", "set", "log.retention.check.interval.ms=500")
     # Records that really are too old show when retention has run on every node.
     create_topic(cluster, "expired", len(cluster.nodes), 1, {"retention.ms": str(retention)})

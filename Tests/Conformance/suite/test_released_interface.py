@@ -5,6 +5,12 @@ import pytest
 from harness import wait_until
 from released import FOLDER, interface, symbols
 
+# These accepted losses without naming them.
+REMOVED = {
+    f"command martlet {command} --force"
+    for command in ("cluster remove", "cluster replace", "mirror promote", "mirror import-acls")
+}
+
 
 def released(kind):
     files = FOLDER.glob("*/interface.txt")
@@ -14,7 +20,7 @@ def released(kind):
 
 
 def check(kind, current):
-    missing = interface.entries(released(kind)) - interface.entries(current)
+    missing = interface.entries(released(kind)) - interface.entries(current) - REMOVED
     assert not missing, "\n".join(sorted(missing))
     return True
 

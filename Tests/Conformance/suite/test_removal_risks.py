@@ -64,7 +64,7 @@ def test_objects_on_the_node_block_its_removal_until_they_are_copied(make_cluste
     first, second = cluster.nodes
     member = members(cluster)["n1"]
     for done in (
-        cluster.cli("cluster", "remove", "n1", "--force", "--accept", "backups", check=False),
+        cluster.cli("cluster", "remove", "n1", "--accept", "offline-partitions,backups", check=False),
         cluster.cli("cluster", "replace", "n1", second.http, check=False),
         cluster.etcdctl("member", "remove", member, node=second, check=False),
     ):
@@ -167,7 +167,7 @@ def test_an_older_node_needs_consent_only_for_a_store_in_use(make_cluster, tmp_p
         if os.environ.get("RELEASED_COMMIT") != SECOND:  # It lacks this setting.
             cluster.cli(*FAST)
         tier(cluster, "events", [b"first"])
-    assert risks(cluster, "n3") == ({"unchecked": "unknown"} if has_tiered else {})
+    assert risks(cluster, "n3") == dict.fromkeys(["tiered-records", "backups"] * has_tiered, "unknown")
     new = cluster.nodes[0]
     new.stop()
     new.binary = MARTLET

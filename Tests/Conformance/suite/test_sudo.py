@@ -36,7 +36,7 @@ def test_every_writer_keeps_the_owner(make_cluster, tmp_path):
     encryption(node, "rotate", KEY_FILE, old)
     new.chmod(0o600)
     assert (
-        "unreadable-key"
+        "only root can read"
         in encryption(node, "rewrap", KEY_FILE, old, "--new-key-file", new, check=False).stderr
     )
     os.chown(new, SERVICE_UID, SERVICE_UID)

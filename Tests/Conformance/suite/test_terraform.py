@@ -81,7 +81,7 @@ def test_the_manuals_example_from_apply_to_destroy(tenants, tofu, tmp_path):
 
     # Drift of every type, together with changes of the configuration.
     api.patch("tenants/acme", {"admins": ["admin", "intruder"]})
-    api.patch("tenants/acme/quotas", {"watches": 5})
+    api.patch("tenants/acme/quotas", {"storage": 1 << 30})
     api.patch("tenants/acme/quotas", {"request-rate": None}, user="*")
     api.patch("topics/orders", {"settings": {"retention.bytes": "5000000"}}, tenant="acme")
     api.patch("users/acme%2Fbilling", {"password": "changed-outside"})
@@ -135,6 +135,7 @@ def test_a_tenants_admin_with_a_certificate_and_values_that_are_unknown_in_the_p
     workspace.apply()
     workspace.assert_converged()
     assert workspace.state["martlet_topic.t"] == {
+        "accept": None,
         "id": "team/team-events",
         "tenant": "team",
         "name": "team-events",

@@ -104,7 +104,7 @@ def test_delete_records_follows_the_cleanup_policy(degraded, name):
     with pytest.raises(KafkaException, match="POLICY_VIOLATION"):
         delete()
     assert partition.log_start == 0
-    degraded.cli("topic", "set", name, "cleanup.policy=compact,delete")
+    degraded.cli("topic", "set", name, "cleanup.policy=compact,delete", "--accept=retention")
     assert wait_until(delete, "the new policy to apply", ignore=KafkaException) == 1
 
 

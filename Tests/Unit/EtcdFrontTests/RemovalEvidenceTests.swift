@@ -47,7 +47,11 @@ struct RemovalEvidenceTests {
     @Test func aSilentMemberIsJudgedByTheMetadata() {
         #expect(risks(.silent, store(.tiered), store(.backupStore)) == [])
         #expect(risks(.silent, store()) == ["tiered-records?", "backups?"])
-        #expect(risks(.unchecked("old"), store(.tiered, .backupStore)) == ["unchecked?"])
+        #expect(
+            risks(.unchecked("old"), store(.tiered, .backupStore)) == [
+                "tiered-records?", "backups?",
+            ]
+        )
         #expect(RemovalEvidence(name: "n1", holdings: .silent).risks == [])
     }
 }

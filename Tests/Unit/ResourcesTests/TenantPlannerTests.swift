@@ -24,15 +24,38 @@ import Testing
         #expect(try plan(prune: true) == [])
     }
 
-    @Test mutating func onlyPruningDeletesADurablePrefix() throws {
+    private func risks() throws -> [String] {
+        LossPlan(applying: try plan(prune: true).map(\.change), .permanent).namesToAccept
+    }
+
+    @Test mutating func deletingDurableKeysNeedsItsOwnConsent() throws {
         state.resources.cachePrefixes = [CachePrefixResource("a:", mode: .durable)]
         desired.cachePrefixes = []
         #expect(try plan() == [])
-        #expect(try plan(prune: true).map(\.change.expectedLosses.count) == [1])
+        #expect(try risks() == ["durable-data"])
         desired.cachePrefixes = [CachePrefixResource("a:", mode: .writeThrough)]
-        let planner = self
-        #expect(throws: ManifestError.self) { try planner.plan() }
-        #expect(try plan(prune: true).map(\.change.isDestructive) == [true])
+        #expect(try risks() == ["durable-data"])
+    }
+
+    @Test mutating func regionsAreARiskOnlyIfTheyAreLeftOut() throws {
+        state.resources.keyspaces = [KeyspaceResource(name: "k", regions: ["eu"])]
+        state.resources.topics = [
+            TopicResource(name: "t", settings: [TopicResource.regionsSetting: "eu"])
+        ]
+        desired.keyspaces = [KeyspaceResource(name: "k", regions: [])]
+        #expect(try risks() == [])
+        desired.topics = [TopicResource(name: "t", settings: [:])]
+        #expect(try risks() == ["region-rules"])
+    }
+
+    @Test mutating func theLastACLOfAResourceIsARiskUntilTheClusterIsSecured() throws {
+        state.resources.acls = ["ann", "bob"].map { rule($0).normalized }
+        desired.acls = []
+        #expect(try risks() == [])
+        state.isOpen = true
+        #expect(try risks() == ["wider-access"])
+        desired.acls = [rule("ann")]
+        #expect(try risks() == [])
     }
 
     @Test mutating func settingsReplaceTheCurrentOnesExceptTheReplicaCount() throws {

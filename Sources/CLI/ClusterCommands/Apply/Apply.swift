@@ -33,8 +33,8 @@ struct Apply: AsyncParsableCommand {
         abstract:
             "Make tenants, keyspaces, topics, cache prefixes, users, ACLs and quotas match YAML files.",
         discussion: """
-            Without --prune this command deletes no resource, \
-            but a topic's new settings can delete records. On a terminal it asks before either.
+            Without --prune this command deletes no resource. Losing records or durable keys, \
+            or a deny rule, quota or region rule that the file omits, needs --accept.
 
             'martlet export' prints the current state. A file:
               topics:
@@ -54,19 +54,18 @@ struct Apply: AsyncParsableCommand {
     func run() async throws {
         var request = try manifest.request()
         try await http.withClient { client in
-            if confirmation.previews {
-                request.dryRun = true
-                let preview = try await client.apply(request)
-                // A server that sends no plan has no trash either.
-                let plan = preview.plan ?? LossPlan(applying: preview.changes, .permanent)
-                let report = ChangeReport(preview.changes, isApplied: false)
-                if !confirmation.dryRun, !plan.isEmpty {
-                    for line in report.lines { Output.note(line) }
-                }
-                guard try confirmation.approve(plan) else { return report.show(output) }
-                // Nothing that the user has not seen may be deleted.
-                (request.dryRun, request.planId) = (false, preview.planId)
+            request.dryRun = true
+            let preview = try await client.apply(request)
+            // A server that sends no plan has no trash either.
+            let plan = preview.plan ?? LossPlan(applying: preview.changes, .permanent)
+            let report = ChangeReport(preview.changes, isApplied: false)
+            if confirmation.isInteractive, !confirmation.dryRun, !plan.isEmpty {
+                for line in report.lines { Output.note(line) }
             }
+            guard try confirmation.approve(plan) else { return report.show(output) }
+            request.dryRun = false
+            // Nothing that the user has not seen or accepted may be deleted.
+            if confirmation.isInteractive || !plan.risks.isEmpty { request.confirm(preview) }
             let result = try await client.apply(request)
             ChangeReport(result.changes, isApplied: true).show(output)
         }

@@ -35,8 +35,7 @@ struct ChangeReport {
 
     private static func title(of change: Change) -> String {
         let mark = change.action == .create ? "+" : change.action == .update ? "~" : "-"
-        let isWholeTenant = change.kind == .tenant || change.kind == .quotas && change.name.isEmpty
-        return "\(mark) \(change.kind) \(change.tenant)" + (isWholeTenant ? "" : "/\(change.name)")
+        return "\(mark) \(change.kind) \(change.path)"
     }
 
     private static func line(_ field: Change.Field) -> String {

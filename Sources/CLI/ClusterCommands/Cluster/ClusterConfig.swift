@@ -69,7 +69,7 @@ struct ClusterConfig: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "set",
             abstract: "Change one or more settings atomically.",
-            discussion: "Lowering a retention default deletes records from existing topics."
+            discussion: "A retention default that keeps less needs --accept retention."
         )
 
         @Argument(
@@ -133,12 +133,7 @@ struct ClusterConfig: AsyncParsableCommand {
                     let before = try await client.settings.ofCluster()
                     previous = try names.map { try before.setting(named: $0).value }
                     try await client.settings.setCluster(changes, isDryRun: true)
-                    let losses =
-                        DataLoss.possible(changingDefaults: names)
-                        + zip(changes, previous).flatMap {
-                            DataLoss.ofTrash(changing: $0.name, from: $1, to: $0.value)
-                        }
-                    return LossPlan("change \(LossPlan.excerpt(of: names))", effects: losses)
+                    return LossPlan(changingCluster: changes, from: before)
                 }
                 if isApproved { try await client.settings.setCluster(changes) }
                 let rows = zip(changes, previous).map { change, previous -> OutputValue in

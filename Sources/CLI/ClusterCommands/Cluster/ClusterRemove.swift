@@ -21,9 +21,6 @@ extension Cluster {
         @Argument(help: "The member's name, or its ID from 'cluster status'.")
         var member: String
 
-        @Flag(help: "Accept the risks offline-partitions, damaged-replicas and unchecked.")
-        var force = false
-
         @Flag(help: "Cancel a removal that is still moving replicas, and keep the member.")
         var cancel = false
 
@@ -40,17 +37,12 @@ extension Cluster {
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
-        func validate() throws {
-            if force, cancel { throw ValidationError("--force and --cancel cannot be combined.") }
-        }
-
         func run() async throws {
             try await etcd.withClient(.cluster) { client, target in
                 let found = try await client.member(member)
                 if cancel { return try await cancelRemoval(of: found, client) }
                 let removal = NodeRemoval(
                     member: found,
-                    force: force,
                     accepted: confirmation.acceptedRisks,
                     waitSeconds: wait,
                     target: target,

@@ -37,9 +37,6 @@ extension Cluster {
         )
         var wait: Int?
 
-        @Flag(help: "Remove the member even if partitions without a live majority are lost.")
-        var force = false
-
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
@@ -63,10 +60,10 @@ extension Cluster {
                         action: action
                     )
                 }
-                if force { losses.accept(NodeRemoval.forcedRisks) }
                 if members.count == 1 || plan.new?.name.isEmpty == true && members.count == 2 {
                     losses = losses.deferringStores
                 }
+                losses.addWriteBackLoss(ifAmong: confirmation.acceptedRisks)
                 guard try confirmation.approve(losses) else {
                     return output.show(result(plan.old, plan.new, url), message: "would \(action)")
                 }
@@ -85,7 +82,6 @@ extension Cluster {
                 }
                 let removal = NodeRemoval(
                     member: old,
-                    force: force,
                     accepted: confirmation.acceptedRisks,
                     waitSeconds: wait,
                     target: target,

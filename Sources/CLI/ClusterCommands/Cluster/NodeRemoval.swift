@@ -9,7 +9,6 @@ import MartletResources
 /// Starts a member's removal and follows it until every replica has been handed over.
 struct NodeRemoval {
     let member: Member
-    let force: Bool
 
     /// The risks that the user has named.
     let accepted: [String]
@@ -31,16 +30,18 @@ struct NodeRemoval {
         "this server is too old to move replicas before a removal: the member is removed at once, "
         + "and partitions without a majority on the other nodes can lose records"
 
-    /// What `--force` accepts: the losses that it has always stood for.
-    static let forcedRisks = ["offline-partitions", "damaged-replicas", "unchecked"]
+    /// The risk of not waiting for the member to flush its cache, which only the user can foresee.
+    static let writeBackRisk = "write-back-keys"
+
+    private var force: Bool { accepted.contains(Self.writeBackRisk) }
 
     /// Whether partitions may be left behind.
-    private var abandonsPartitions: Bool { force || accepted.contains("offline-partitions") }
+    private var abandonsPartitions: Bool { accepted.contains("offline-partitions") }
 
     func plan(_ client: EtcdClient) async throws -> LossPlan {
         do {
             var plan = try await client.removalPlan(of: member.id, action: "remove \(member.label)")
-            if force { plan.accept(Self.forcedRisks) }
+            plan.addWriteBackLoss(ifAmong: accepted)
             return plan
         } catch {
             throw explained(error)
@@ -60,11 +61,7 @@ struct NodeRemoval {
         do throws(ClientError) {
             let _: RemoveNodeResponse = try await client.call(
                 .removeNode,
-                RemoveNodeRequest(
-                    id: member.id,
-                    force: force,
-                    accept: accepted + (force ? Self.forcedRisks : [])
-                )
+                RemoveNodeRequest(id: member.id, force: force, accept: accepted)
             )
             return true
         } catch {
@@ -199,5 +196,21 @@ struct NodeRemoval {
         exitCode: ExitCode = .failure
     ) -> CommandFailure {
         CommandFailure(exitCode, failure: "\(member.label) \(failure)", cause: cause, fix: fix)
+    }
+}
+
+extension LossPlan {
+    /// A removal waits for write-back keys, so they are at risk only if the user gives them up.
+    mutating func addWriteBackLoss(ifAmong accepted: [String]) {
+        guard accepted.contains(NodeRemoval.writeBackRisk) else { return }
+        let text = "write-back keys that the member cannot flush are lost"
+        add(.loss, NodeRemoval.writeBackRisk, text, fix: "repair the keyspace that backs them")
+        // The request has one switch for both.
+        add(
+            .unknown,
+            "offline-partitions",
+            "partitions are given up if their nodes fail meanwhile",
+            fix: "let the member flush"
+        )
     }
 }

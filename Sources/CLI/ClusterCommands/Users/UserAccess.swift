@@ -159,10 +159,20 @@ extension Users {
                     let old = try await client.userGroups(tenant: tenant.name).first {
                         $0.name == name
                     }
-                    return LossPlan(settingGroup: name, from: old?.members ?? [], to: members)
+                    var plan = LossPlan(settingGroup: name, from: old?.members ?? [], to: members)
+                    plan.addDenials(
+                        ofGroup: name,
+                        among: try await client.acls(in: tenant.name, search: name)
+                    )
+                    return plan
                 }
                 guard isApproved else { return }
-                try await client.setUserGroup(name, members: members, tenant: tenant.name)
+                try await client.setUserGroup(
+                    name,
+                    members: members,
+                    tenant: tenant.name,
+                    accepting: confirmation.acceptedRisks
+                )
             }
             output.show(
                 ["name": .text(name), "members": .texts(members)],

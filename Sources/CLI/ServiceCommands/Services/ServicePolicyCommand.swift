@@ -52,17 +52,29 @@ struct ServicePolicyCommand: AsyncParsableCommand {
         @Option(help: "Fail unless the policy is at this revision; 0 means that there is none.")
         var ifRevision: Int64?
 
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
         func run() async throws {
-            let policy = try PolicyFile.read(file)
-            let revision = try await http.withServices {
-                try await $0.discovery.setPolicy(policy, of: service, ifRevision: ifRevision)
+            var request = try ServiceRequest(
+                "discovery.set_policy",
+                .put,
+                ["services", service, "policy"],
+                query: ["if_revision": ifRevision.map { "\($0)" }]
+            ).with(PolicyFile.read(file))
+            let result = try await http.withServices { client -> [String: Int64] in
+                guard try await confirmation.approve(request, with: client) else { return [:] }
+                if !confirmation.acceptedRisks.isEmpty {
+                    request.query["accept"] = confirmation.acceptedRisks.joined(separator: ",")
+                }
+                return try await client.call(request)
             }
+            let revision = result["revision"]
             output.show(
-                ["service": .text(service), "revision": .number(revision)],
-                message: "set the policy of \(service) at revision \(revision)"
+                ["service": .text(service), "revision": .integer(revision)],
+                message: revision.map { "set the policy of \(service) at revision \($0)" }
+                    ?? "would set the policy of \(service)"
             )
         }
     }

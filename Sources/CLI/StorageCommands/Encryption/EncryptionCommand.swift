@@ -105,15 +105,14 @@ struct EncryptionCommand: AsyncParsableCommand {
             let (old, new) = try keys.sources()
             let update = try await EncryptionCommand.prepare(dataDir, from: old, to: new)
             let file = update.keys.file
-            var plan = LossPlan(
+            let plan = LossPlan(
                 "rewrap the keyring of \(dataDir)",
                 effects: ["the node needs \(file.wrappingKeyDescription) from its next start on"]
             )
             if case .file(let path)? = new, let user = try userWhoCannotRead(path) {
-                plan.add(
-                    .unknown,
-                    "unreadable-key",
-                    "only root can read \(path), and the node runs as user \(user)",
+                throw CommandFailure(
+                    failure: "refusing to \(plan.action)",
+                    cause: "only root can read \(path), and the node runs as user \(user)",
                     fix: "give the file to that user with chown"
                 )
             }

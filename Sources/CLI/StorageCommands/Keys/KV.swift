@@ -154,7 +154,7 @@ struct KV: AsyncParsableCommand {
                     let _: TxnResponse = try await client.call(.txn, check)
                 }
                 let count = try await count(client)
-                let plan = keys.scope.deletionPlan(in: keyspace, count: count)
+                let plan = try keys.scope.deletionPlan(in: keyspace, count: count)
                 guard try confirmation.approve(plan, isSelfEvident: true) else {
                     return output.show(
                         ["deleted": .number(0), "matched": .integer(count)],

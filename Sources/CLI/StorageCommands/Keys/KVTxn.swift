@@ -51,7 +51,12 @@ extension KV {
                         )
                     }
                 }
-                let plan = Self.plan(deletions, in: target.keyspace ?? KeyspaceName.ofDefault)
+                let keyspace = target.keyspace ?? KeyspaceName.ofDefault
+                if !deletions.isEmpty { try KeyScope.requireDeletable(in: keyspace) }
+                let plan = LossPlan(
+                    "run the transaction in keyspace \(keyspace)",
+                    effects: deletions.map { "if its branch runs, this deletes \($0.subject)" }
+                )
                 let isApproved = try confirmation.approve(plan, isSelfEvident: true)
                 let response: TxnResponse = try await client.call(
                     .txn,
@@ -82,20 +87,6 @@ extension KV {
                 )
             }
             return script
-        }
-
-        private static func plan(_ deletions: [DeleteRangeRequest], in keyspace: String) -> LossPlan
-        {
-            var plan = LossPlan(
-                "run the transaction in keyspace \(keyspace)",
-                effects: deletions.map { "if its branch runs, this deletes \($0.subject)" }
-            )
-            guard let key = deletions.first?.key else { return plan }
-            for risk in KeyScope(key, isPrefix: false).deletionPlan(in: keyspace, count: nil).risks
-            {
-                plan.add(risk.kind, risk.name, risk.description, fix: risk.fix)
-            }
-            return plan
         }
 
         private func show(_ response: TxnResponse, of operations: [TxnScript.Operation]) {

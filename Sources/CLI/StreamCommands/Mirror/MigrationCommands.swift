@@ -84,9 +84,6 @@ struct MirrorImportACLs: AsyncParsableCommand {
         discussion: "It removes no ACL, and can be repeated. Exits with 2 if an ACL is skipped."
     )
 
-    @Flag(help: "Import the other ACLs even if a deny rule is skipped.")
-    var force = false
-
     @OptionGroup var options: MirrorOptions
     @OptionGroup var acls: ACLImportOptions
     @OptionGroup var confirmation: Confirmation
@@ -105,8 +102,8 @@ struct MirrorImportACLs: AsyncParsableCommand {
         var plan = try await source.explaining { try await ACLImport(from: from, acls.resolved) }
         try await target.explaining { try await plan.compare(with: to) }
         var losses = plan.lossPlan
-        losses.accept(force ? losses.namesToAccept : confirmation.acceptedRisks)
-        let isForced = force || losses.risks.contains(where: \.isAccepted)
+        losses.accept(confirmation.acceptedRisks)
+        let isForced = losses.risks.contains(where: \.isAccepted)
         // A refusal prints the rules and exits with 2, like any other skipped rule.
         if confirmation.dryRun || losses.objections == nil, try confirmation.approve(losses) {
             try await target.explaining { try await plan.run(on: to, isForced: isForced) }
@@ -125,7 +122,7 @@ struct MirrorImportACLs: AsyncParsableCommand {
         )
         if plan.lacksDenial, !isForced {
             Output.warn(
-                "no allow rule is imported while a deny rule is skipped: correct it, or add --force"
+                "no allow rule is imported while a deny rule is skipped: correct it, or add --accept \(LossPlan.accessRisk)"
             )
         }
         if plan.rules.contains(where: { $0.state == .skipped }) { throw ExitCode.differs }

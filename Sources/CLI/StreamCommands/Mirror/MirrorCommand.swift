@@ -66,8 +66,10 @@ struct MirrorStatus: AsyncParsableCommand {
         throw CommandFailure(
             .timedOut,
             failure: "the target has not caught up within \(wait) s",
-            cause: plan.objections ?? "it has no copies, or a promotion was interrupted",
-            fix: plan.risks.first?.fix ?? "start the mirror, or repeat the promotion"
+            cause: report.comparisonFailure?.cause ?? plan.objections
+                ?? "it has no copies, or a promotion was interrupted",
+            fix: report.comparisonFailure?.fix ?? plan.risks.first?.fix
+                ?? "start the mirror, or repeat the promotion"
         )
     }
 

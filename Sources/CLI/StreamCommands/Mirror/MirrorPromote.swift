@@ -14,9 +14,6 @@ struct MirrorPromote: AsyncParsableCommand {
             """
     )
 
-    @Flag(help: "Accept every loss and unknown.")
-    var force = false
-
     @OptionGroup var options: MirrorOptions
     @OptionGroup var confirmation: Confirmation
     @OptionGroup var output: OutputOptions
@@ -32,6 +29,14 @@ struct MirrorPromote: AsyncParsableCommand {
             )
         }
         await report.addPrerequisites(settings)
+        if source.isGiven, let (cause, fix) = report.comparisonFailure {
+            report.show(as: output.format)
+            throw CommandFailure(
+                failure: "refusing to promote the target",
+                cause: cause,
+                fix: "\(fix); to fail over without a comparison, give no source flag"
+            )
+        }
         let approved = plan(report, source)
         let isPreviewed = confirmation.isInteractive && output.format == .table
         if !confirmation.dryRun, isPreviewed || approved.objections != nil {
@@ -39,7 +44,7 @@ struct MirrorPromote: AsyncParsableCommand {
         }
         guard try confirmation.approve(approved) else { return report.show(as: output.format) }
         if source.isGiven, confirmation.isInteractive,
-            let cause = plan(try await MirrorReport.read(settings, target), source).objections
+            let cause = objections(to: try await MirrorReport.read(settings, target), source)
         {
             throw CommandFailure(
                 failure: "the source changed while the question was open; nothing was promoted",
@@ -48,7 +53,7 @@ struct MirrorPromote: AsyncParsableCommand {
             )
         }
         let compared = try await promote(report, settings, target)
-        guard let cause = plan(compared, source).objections else { return }
+        guard let cause = objections(to: compared, source) else { return }
         throw CommandFailure(
             failure: "the target was promoted, but may lack writes that the source took meanwhile",
             cause: cause,
@@ -58,8 +63,12 @@ struct MirrorPromote: AsyncParsableCommand {
 
     private func plan(_ report: MirrorReport, _ source: MirrorSide) -> LossPlan {
         var plan = report.plan(isFailover: !source.isGiven)
-        plan.accept(force ? plan.namesToAccept : confirmation.acceptedRisks)
+        plan.accept(confirmation.acceptedRisks)
         return plan
+    }
+
+    private func objections(to report: MirrorReport, _ source: MirrorSide) -> String? {
+        (source.isGiven ? report.comparisonFailure?.cause : nil) ?? plan(report, source).objections
     }
 
     /// Returns the comparison with what the source took during the promotion.
@@ -75,8 +84,7 @@ struct MirrorPromote: AsyncParsableCommand {
             report.copies =
                 try await Promotion(settings).run(
                     earlier.copies,
-                    acceptsIncomplete: force
-                        || confirmation.acceptedRisks.contains("incomplete-copy"),
+                    acceptsIncomplete: confirmation.acceptedRisks.contains("incomplete-copy"),
                     warn: { warnings.append($0) }
                 ) + others
         } catch {

@@ -184,7 +184,7 @@ struct Topics: AsyncParsableCommand {
                 )
                 try await client.topics.update(update, isDryRun: true)
                 let isApproved = try await confirmation.approve {
-                    .changing(topic: name, losses: try await client.settings.losses(of: update))
+                    try await client.settings.plan(for: update)
                 } identity: {
                     // Changing a topic's settings does not need the right to describe it.
                     try await client.metadata(of: [name]).topics.first?.topicID

@@ -79,7 +79,7 @@ struct OffsetRestorer: Sendable {
         if !topics.isEmpty {
             restorer.job.note(
                 "to open a topic without the offsets that failed, run "
-                    + "'martlet mirror promote --topics NAME --force'"
+                    + "'martlet mirror promote --topics NAME --accept incomplete-copy'"
             )
         }
         return topics

@@ -22,7 +22,16 @@ struct RestoreLosses {
             "restore backup \(request.backup)",
             effects: effects(ofReplacing: replaced)
         )
-        addRisks(keeping: kept, to: &losses)
+        try requireNoUnfinishedReplacement(of: kept)
+        let lacking = plan.catalog.tenants.flatMap(\.lacking)
+        if !lacking.isEmpty {
+            losses.add(
+                .loss,
+                "incomplete-backup",
+                "backup \(request.backup) lacks \(lacking.abridged())",
+                fix: "choose a complete backup from 'martlet backup list'"
+            )
+        }
         losses.accept(request.accept ?? [])
         let digest = ByteSlice(([request.backup] + replaced).joined(separator: "\n")).sha256Text
         restorer.job.update { ($0.plan, $0.planDigest) = (losses, digest) }
@@ -61,26 +70,17 @@ struct RestoreLosses {
             + (items.count > listed.count ? ["so do \(items.count - listed.count) more"] : [])
     }
 
-    private func addRisks(keeping kept: [String: [String]], to losses: inout LossPlan) {
-        let lacking = plan.catalog.tenants.flatMap(\.lacking)
-        if !lacking.isEmpty {
-            losses.add(
-                .loss,
-                "incomplete-backup",
-                "backup \(request.backup) lacks \(lacking.abridged())",
-                fix: "choose a complete backup from 'martlet backup list'"
-            )
-        }
+    private func requireNoUnfinishedReplacement(of kept: [String: [String]]) throws(CLIError) {
         for other in RestoreRecord.all(in: image.clusterSettings) {
             let items = kept.flatMap { tenant, items in
                 items.filter { other.replaces($0, of: tenant) }
             }
             guard !items.isEmpty else { continue }
-            losses.add(
-                .unknown,
-                "unfinished-replace",
-                "job \(other.job) is unfinished, and may not have replaced \(items.sorted().abridged())",
-                fix: "finish it with 'martlet backup resume \(other.job)'"
+            throw CLIError(
+                failure: "refusing to restore backup \(request.backup)",
+                cause:
+                    "job \(other.job) is unfinished, and may not have replaced \(items.sorted().abridged())",
+                fix: "finish it with 'martlet backup resume \(other.job)', or cancel it"
             )
         }
     }

@@ -37,7 +37,7 @@ struct CatalogRoutes: APIRoutes {
                     renew
                 )
             }
-            table.add(.put, Self.policy, query: ["if_revision"], setPolicy)
+            table.add(.put, Self.policy, query: ["if_revision"] + Consent.parameters, setPolicy)
             table.add(.delete, Self.policy, query: Consent.parameters, deletePolicy)
             table.add(.get, "prometheus/targets", query: ["service"], for: .applications, targets)
         }
@@ -128,9 +128,20 @@ struct CatalogRoutes: APIRoutes {
         try Validation.check(policy)
         let subsets = policy.split + policy.routes.flatMap { $0.split ?? [] }
         try Validation.requireSupport(labels: subsets.map(\.labels), at: caller.metadata.level)
-        let revision = try await store.setPolicy(policy, ifAt: expected)
-        caller.audit("SetServicePolicy", "service \(store.service)", .succeeded)
-        return try .json(["revision": revision])
+        var plan = LossPlan("replace the policy of service \(store.service)")
+        let old = try await catalogs.current(for: caller).view.services[store.service]?.policy.mtls
+        if let old,
+            policy.mtls == nil || old.allowedCallers != nil && policy.mtls?.allowedCallers == nil
+        {
+            let field = policy.mtls == nil ? "mtls" : "allowed_callers"
+            let text = "without \(field), the service admits callers that it rejects now"
+            plan.add(.loss, LossPlan.accessRisk, text, fix: "declare \(field)")
+        }
+        return try await Consent(request).perform(plan) {
+            let revision = try await store.setPolicy(policy, ifAt: expected)
+            caller.audit("SetServicePolicy", "service \(store.service)", .succeeded)
+            return try .json(["revision": revision])
+        }
     }
 
     private func deletePolicy(_ request: APIRequest, _ caller: Caller) async throws -> Response {

@@ -84,7 +84,7 @@ public struct ACLImport: Sendable {
         if !skipped.isEmpty {
             plan.add(
                 .loss,
-                "skipped-denials",
+                LossPlan.accessRisk,
                 "the allow rules would apply without: \(skipped.abridged())",
                 fix: "correct the skipped deny rules"
             )

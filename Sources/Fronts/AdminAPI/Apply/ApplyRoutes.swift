@@ -38,8 +38,11 @@ enum ApplyRoutes {
                     "the cluster has changed since the plan was made, so nothing was applied"
                 )
             }
-            response.plan = LossPlan(applying: changes, try await caller.recoverability())
-            if body.dryRun != true { try await apply(plans, count: changes.count) }
+            var plan = LossPlan(applying: changes, try await caller.recoverability())
+            if try Consent(dryRun: body.dryRun, accept: body.accept).approve(&plan) {
+                try await apply(plans, count: changes.count)
+            }
+            response.plan = plan
             return try .json(response)
         }
     }

@@ -49,6 +49,7 @@ struct ManagedTenant {
             )
         }
         state.regions = await caller.node.metadata()?.tenancy[name: name]?.regions ?? []
+        state.isOpen = !caller.metadata.tenancy.requiresAuthentication
         if let topics = desired.topics {
             state.resources.topics = try await self.topics(among: topics)
         }
@@ -146,15 +147,11 @@ struct ManagedTenant {
 
     /// Notes in each update of a topic how it would delete records.
     func addLosses(to changes: inout [PlannedChange]) async throws {
-        guard
-            changes.contains(where: {
-                $0.change.kind == .topic && !$0.change.expectedLosses.isEmpty
-            })
-        else { return }
+        guard changes.contains(where: { !$0.change.possibleLosses.isEmpty }) else { return }
         try await caller.client(forTopicsOf: name).withStreams { client in
             for index in changes.indices {
                 guard case .updateTopic(let update) = changes[index].operation else { continue }
-                changes[index].change.losses = try await client.settings.losses(of: update)
+                changes[index].change.addLosses(of: try await client.settings.plan(for: update))
             }
         }
     }

@@ -166,7 +166,7 @@ enum KeyRoutes {
         _ client: any KeyspaceAPI
     ) async throws -> Response {
         let (key, consent) = (try request.key, try Consent(request))
-        var plan = KeyScope(key, isPrefix: false).deletionPlan(in: try request.path(), count: nil)
+        var plan = try KeyScope(key, isPrefix: false).deletionPlan(in: request.path(), count: nil)
         var operation = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
         if try !consent.approve(&plan) {
             // Both branches are authorized, and without a comparison the second never runs.

@@ -7,6 +7,7 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletHTTPFront
+internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletResources
@@ -94,14 +95,19 @@ struct LoginRoutes: Sendable {
         table.add(.put, "user-groups/{name}", query: planned) { request, caller in
             let (name, members) = try await (request.path(), request.body(Members.self).members)
             let change = SetUserGroup(name, members: members, tenant: try tenant(of: request))
-            if try Consent(request).isDryRun {
-                try await caller.client.perform(DryRun(change))
-                let groups = try await describe(change.action, request, caller).tenant.access.groups
-                let old = groups.first { $0.name.text == name }?.members.map(\.text) ?? []
-                return try .plan(LossPlan(settingGroup: name, from: old, to: members))
+            let consent = try Consent(request)
+            try await caller.client.perform(DryRun(change))
+            let groups = try await describe(change.action, request, caller).tenant.access.groups
+            let old = groups.first { $0.name.text == name }?.members.map(\.text) ?? []
+            var plan = LossPlan(settingGroup: name, from: old, to: members)
+            let listed = try await caller.client.perform(
+                ListACLsRequest(tenant: tenant(of: request))
+            )
+            plan.addDenials(ofGroup: name, among: listed.acls.map(ACLRule.init))
+            return try await consent.perform(plan) {
+                try await caller.client.perform(change)
+                return .done
             }
-            try await caller.client.perform(change)
-            return .done
         }
     }
 

@@ -15,6 +15,7 @@ enum TopicRoutes {
         let partitions: Int32?
         let settings: [String: String?]?
         let dryRun: Bool?
+        let accept: [String]?
     }
 
     private struct Preview: Encodable {
@@ -53,13 +54,9 @@ enum TopicRoutes {
                 settings: update.settings ?? [:]
             )
             try await client.update(change, isDryRun: true)
-            if update.dryRun == true {
-                let losses = try await client.withStreams {
-                    try await $0.settings.losses(of: change)
-                }
-                return try .json(
-                    Preview(losses: losses, plan: .changing(topic: name, losses: losses))
-                )
+            var plan = try await client.withStreams { try await $0.settings.plan(for: change) }
+            guard try Consent(dryRun: update.dryRun, accept: update.accept).approve(&plan) else {
+                return try .json(Preview(losses: plan.sentences, plan: plan))
             }
             try await client.update(change)
             return .done

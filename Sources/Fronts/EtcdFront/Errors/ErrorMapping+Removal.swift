@@ -10,7 +10,7 @@ extension ErrorMapping {
         GRPCStatus(
             .failedPrecondition,
             "martlet: removing the member would lose partitions that have no live majority: \(groups.abridged(to: Limits.lostGroupsNamedMax)); "
-                + "start the nodes that are down, or accept the loss with martlet cluster remove --force NAME",
+                + "start the nodes that are down, or accept the loss with martlet cluster remove NAME --accept offline-partitions",
             reason: .removalLosesData
         )
     }
@@ -31,7 +31,7 @@ extension ErrorMapping {
     static let handoverNeedsUpgrade = GRPCStatus(
         .failedPrecondition,
         "martlet: the member holds partitions, and some nodes are too old to hand them over safely; "
-            + "upgrade all nodes first, or risk the partitions with martlet cluster remove --force NAME",
+            + "upgrade all nodes first",
         reason: .removalLosesData
     )
 

@@ -62,7 +62,7 @@ struct RemovalEvidence {
                 .loss,
                 "offline-partitions",
                 "partitions that have no live majority are lost: \(offlineGroups.abridged())",
-                fix: "start the nodes that are down (--force gives the partitions up)"
+                fix: "start the nodes that are down"
             )
         }
         if !damagedGroups.isEmpty {
@@ -78,13 +78,11 @@ struct RemovalEvidence {
         case .known(let held): return plan + risks(holding: held)
         case .silent: return plan + risksWithoutInventory
         case .unchecked(let reason):
-            plan.add(
-                .unknown,
-                "unchecked",
-                "cannot tell which objects only \(name) has: \(reason)",
-                fix: "check that node's version and object stores, and try again"
-            )
-            return plan + risksWithoutInventory
+            let finding = "cannot tell which objects only \(name) has: \(reason)"
+            let fix = "check that node's version and object stores, and try again"
+            plan.add(.unknown, "tiered-records", finding, fix: fix)
+            plan.add(.unknown, "backups", "it may have the only copy of backups", fix: fix)
+            return plan
         }
     }
 

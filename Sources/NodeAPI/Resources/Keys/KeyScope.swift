@@ -1,4 +1,5 @@
 public import MartletBytes
+internal import MartletClientCore
 internal import MartletController
 public import MartletKeyspaceModel
 internal import MartletUserInput
@@ -36,21 +37,22 @@ public struct KeyScope: Sendable, CustomStringConvertible {
     }
 
     /// The plan to delete these keys; `count` is nil if they were not counted.
-    public func deletionPlan(in keyspace: String, count: Int64?) -> LossPlan {
+    public func deletionPlan(in keyspace: String, count: Int64?) throws -> LossPlan {
+        try Self.requireDeletable(in: keyspace)
         let subject = count.map { Count.of(Int($0), "key") } ?? description
-        var plan = LossPlan(
+        return LossPlan(
             "delete \(self) from keyspace \(keyspace)",
             effects: ["this deletes \(subject) from keyspace \(keyspace)"]
         )
-        if KeyspaceName.isSystem(keyspace) {
-            plan.add(
-                .loss,
-                "service-state",
-                "a service keeps its state in \(keyspace): the deletion cannot be reverted, and the "
-                    + "service may reuse identifiers such as schema IDs",
-                fix: "delete it with the service's own commands"
-            )
-        }
-        return plan
+    }
+
+    /// Throws for a service's keyspace, where a deletion could not be reverted and frees identifiers.
+    public static func requireDeletable(in keyspace: String) throws {
+        guard KeyspaceName.isSystem(keyspace) else { return }
+        let failedPrecondition = 9
+        throw ClientError.refused(
+            code: failedPrecondition,
+            "martlet: a service keeps its state in \(keyspace); delete it with the service's own commands"
+        )
     }
 }

@@ -24,7 +24,7 @@ extension Environment {
     ) async throws {
         try object.requireApproval(of: plan)
         try await delete(plan.namesToAccept)
-        let details = (plan.effects + plan.risks.map(\.description)).joined(separator: "; ")
+        let details = plan.sentences.joined(separator: "; ")
         await announce(Outcome(.actionTaken, "\(plan.action): \(details)"), about: object)
     }
 }

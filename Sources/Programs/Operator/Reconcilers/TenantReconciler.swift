@@ -13,19 +13,33 @@ struct TenantReconciler: Reconciler {
 
     func reconcile(_ draft: inout Draft<TenantSpec>) async throws -> WorkResult {
         let (spec, name) = (try draft.object.decodedSpec.get(), draft.object.key.name)
-        let request = ApplyRequest(
+        var request = ApplyRequest(
             Manifest(tenants: [try spec.resource(named: name)]),
             prune: false
         )
-        try await environment.withAdmin(of: directory.cluster(of: draft.object)) { admin, _ in
-            _ = try await admin.apply(request)
-            let isSuspended = spec.suspended == true
-            if try await admin.tenant(name)?.suspended != isSuspended {
-                try await admin.updateTenant(name, TenantUpdate(suspended: isSuspended))
+        request.dryRun = true
+        let tenant = draft.object
+        let isSuspended = try await environment.withAdmin(of: directory.cluster(of: tenant)) {
+            admin,
+            _ in
+            let preview = try await admin.apply(request)
+            let approval = Result {
+                if let plan = preview.plan { try tenant.requireApproval(of: plan) }
             }
+            if case .success = approval, !preview.changes.isEmpty {
+                request.confirm(preview)
+                _ = try await admin.apply(request)
+            }
+            // A suspension does not wait for the approval of other changes.
+            let current = try await admin.tenant(name)?.suspended
+            if let wanted = spec.suspended, wanted != current {
+                try await admin.updateTenant(name, TenantUpdate(suspended: wanted))
+            }
+            try approval.get()
+            return spec.suspended ?? current
         }
         draft.object.status.tenant = name
-        let state = spec.suspended == true ? "is suspended" : "matches the spec"
+        let state = isSuspended == true ? "is suspended" : "matches the spec"
         draft.set("Ready", true, Outcome(.reconciled, "tenant \(name) \(state)"))
         return .repeatAfter(environment.resync)
     }

@@ -19,8 +19,12 @@ extension UserSpec: ManagedSpec {
         let password =
             try credentials.password(existing: existing, source: source)
             ?? UserCredentials.generatePassword()
-        try await setACLs(desired.acls ?? [], of: name, session)
-        try await setQuotas(desired.userQuotas?[name] ?? [:], of: name, session)
+        try await setRules(
+            acls: desired.acls ?? [],
+            quotas: desired.userQuotas?[name] ?? [:],
+            of: name,
+            session
+        ) { try user.requireApproval(of: $0) }
         var login = TenantResource(name: session.tenant)
         login.users = [UserResource(name: name, password: password)]
         try await session.admin.converge(login)
@@ -47,8 +51,7 @@ extension UserSpec: ManagedSpec {
         guard try await session.admin.tenant(session.tenant) != nil else { return }
         try await requireOtherThanOperator(name, session)
         try await session.admin.deleteUser(name, in: session.tenant)
-        try await setACLs([], of: name, session)
-        try await setQuotas([:], of: name, session)
+        try await setRules(acls: [], quotas: [:], of: name, session) { _ in }
     }
 
     private static func requireOtherThanOperator(
@@ -60,36 +63,31 @@ extension UserSpec: ManagedSpec {
         throw Outcome(.invalidSpec, "the operator logs in as '\(name)': choose another name")
     }
 
-    private static func setACLs(
-        _ acls: [ACLRule],
+    /// Changes nothing if `approve` throws for the deny rules and quotas that would be removed.
+    private static func setRules(
+        acls: [ACLRule],
+        quotas: QuotaLimits,
         of name: String,
-        _ session: TenantSession
+        _ session: TenantSession,
+        approve: (LossPlan) throws -> Void
     ) async throws {
-        let listed = try await session.admin.acls(in: session.tenant, search: name + ": ")
-        let (old, new) = (
-            Set(listed.filter { $0.user.utf8.elementsEqual(name.utf8) }),
-            Set(acls.map(\.normalized))
+        let (admin, tenant) = (session.admin, session.tenant)
+        let listed = try await admin.acls(in: tenant, search: name + ": ")
+        let old = listed.filter { $0.user.utf8.elementsEqual(name.utf8) }
+        let new = Set(acls.map(\.normalized))
+        let (added, removed) = (new.subtracting(old), old.filter { !new.contains($0) })
+        let limits = quotas.changes(since: try await admin.tenant(tenant)?.userQuotas?[name])
+        var plan = LossPlan(
+            "change user \(name)",
+            risks: removed.flatMap { LossPlan(dropping: $0).risks }
         )
-        guard old != new else { return }
-        try await session.admin.updateACLs(
-            adding: Array(new.subtracting(old)),
-            removing: Array(old.subtracting(new)),
-            in: session.tenant
-        )
-    }
-
-    private static func setQuotas(
-        _ new: QuotaLimits,
-        of name: String,
-        _ session: TenantSession
-    ) async throws {
-        let old = try await session.admin.tenant(session.tenant)?.userQuotas?[name] ?? [:]
-        guard old != new else { return }
-        let removed: [String: UInt64?] = old.mapValues { _ in nil }
-        try await session.admin.setQuotas(
-            removed.merging(new.mapValues(Optional.some)) { $1 },
-            tenant: session.tenant,
-            user: name
-        )
+        for quota in limits.keys.sorted() where quotas[quota] == nil {
+            plan.add(removingQuota: quota)
+        }
+        try approve(plan)
+        if !added.isEmpty || !removed.isEmpty {
+            try await admin.updateACLs(adding: Array(added), removing: removed, in: tenant)
+        }
+        if !limits.isEmpty { try await admin.setQuotas(limits, tenant: tenant, user: name) }
     }
 }

@@ -83,20 +83,25 @@ struct ResourceLifecycle: Sendable {
 
     func plan(_ request: PlanRequest) async throws -> PlanResponse {
         let prior = try Object(request.priorState)
-        guard let config = try Object(request.config) else {
-            return PlanResponse(
-                plannedState: encode(nil),
-                diagnostics: await deletionWarnings(prior)
-            )
-        }
+        let config = try Object(request.config)
         do {
+            guard let config else {
+                try requireConsent(toDelete: prior)
+                return PlanResponse(
+                    plannedState: encode(nil),
+                    diagnostics: await deletionWarnings(prior)
+                )
+            }
             try validate(config)
             var change = ResourceChange(prior: prior, config: config, planned: merge(config, prior))
             let replacing = try replacingAttributes(of: change)
             if !replacing.isEmpty {
+                try requireConsent(toDelete: prior)
                 change = ResourceChange(prior: nil, config: config, planned: merge(config, nil))
             }
             try await type.review(&change, client)
+            addOmissions(to: &change)
+            try requireConsent(to: change.losses, in: config, "set accept = ")
             var response = PlanResponse(
                 plannedState: encode(change.planned),
                 requiresReplace: replacing.map { AttributePath($0) }
@@ -112,15 +117,15 @@ struct ResourceLifecycle: Sendable {
                 response.diagnostics = [warning.asWarning]
             }
             if let prior, !change.losses.isEmpty {
-                let summary = "Updating \(subject(prior)) can delete its data"
+                let summary = "Updating \(subject(prior)) can discard data or rules"
                 response.diagnostics = [
-                    Problem(summary, change.losses.joined(separator: "\n")).asWarning
+                    Problem(summary, change.losses.sentences.joined(separator: "\n")).asWarning
                 ]
             }
             if !replacing.isEmpty { response.diagnostics += await deletionWarnings(prior) }
             return response
         } catch {
-            let problem = Problem("Cannot plan \(subject(prior ?? config))", because: error)
+            let problem = Problem("Cannot plan \(subject(prior ?? config ?? [:]))", because: error)
             return PlanResponse(diagnostics: [problem.asError])
         }
     }
@@ -168,6 +173,40 @@ extension ResourceLifecycle {
         try type.validate(config)
     }
 
+    private func addOmissions(to change: inout ResourceChange) {
+        guard let prior = change.prior else { return }
+        for attribute in type.attributes {
+            let name = attribute.name
+            guard let risk = attribute.risk, change.config[name] == .null,
+                prior[name] != .null, prior[name] != change.planned[name]
+            else { continue }
+            let text = "the configuration has no \(name), so that restriction ends"
+            change.losses.add(.loss, risk, text, fix: "set \(name)")
+        }
+    }
+
+    /// A deletion has no configuration, so its consent must be in the state.
+    private func requireConsent(toDelete prior: Object?) throws(Problem) {
+        guard let prior else { return }
+        let plan = LossPlan("delete", risks: type.deletionRisks(prior))
+        try requireConsent(to: plan, in: prior, "first apply it with accept = ")
+    }
+
+    private func requireConsent(
+        to plan: LossPlan,
+        in object: Object,
+        _ advice: String
+    ) throws(Problem) {
+        var plan = plan
+        plan.accept(object["accept"].strings)
+        guard !plan.unaccepted.isEmpty else { return }
+        throw Problem(
+            "Refusing to \(plan.action) \(subject(object))",
+            plan.unaccepted.map { "\($0.description)\n" }.joined()
+                + "To keep that, \(plan.refusalFix). To proceed, \(advice)\(plan.namesToAccept)."
+        )
+    }
+
     /// The cluster's plan for deleting a resource.
     ///
     /// A failure is only a warning, because earlier steps of the same apply may remove its cause.
@@ -175,7 +214,7 @@ extension ResourceLifecycle {
         guard let prior, let target = type.deletionTarget(prior) else { return [] }
         do {
             guard let plan = try await knownClient().plan(deleting: target) else { return [] }
-            let lines = plan.effects + plan.risks.map(\.description)
+            let lines = plan.sentences
             let summary = "This plan deletes \(subject(prior))"
             return lines.isEmpty ? [] : [Problem(summary, lines.joined(separator: "\n")).asWarning]
         } catch {

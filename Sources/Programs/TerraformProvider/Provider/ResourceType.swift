@@ -52,6 +52,9 @@ protocol ResourceType: Sendable {
     /// What `delete` deletes, if the cluster can say more about that than the state does.
     func deletionTarget(_ state: Object) -> Deletable?
 
+    /// The risks of `delete`, which follow from the state alone.
+    func deletionRisks(_ state: Object) -> [LossPlan.Risk]
+
     /// Returns a warning if the resource was only removed from the state.
     func delete(_ state: Object, _ client: AdminClient) async throws -> Problem?
 }
@@ -65,8 +68,8 @@ struct ResourceChange: Sendable {
     let config: Object
     var planned: Object
 
-    /// The ways in which an update deletes data, which the plan warns of.
-    var losses: [String] = []
+    /// What an update discards; the plan fails unless `accept` names every risk.
+    var losses = LossPlan("update")
 }
 
 extension ResourceType {
@@ -93,6 +96,8 @@ extension ResourceType {
 
     func deletionTarget(_ state: Object) -> Deletable? { nil }
 
+    func deletionRisks(_ state: Object) -> [LossPlan.Risk] { [] }
+
     func alreadyExists(_ id: String) -> Problem {
         let quoted = "'" + id.replacing("'", with: #"'\''"#) + "'"
         return Problem(
@@ -118,6 +123,13 @@ extension Attribute {
         .unmanaged,
         "The tenant. Default: that of the provider's login.",
         isIdentity: true
+    )
+
+    static let accept = Attribute(
+        "accept",
+        .stringSet,
+        .optional,
+        "The [risks](../operations/terraform.md#changes-and-deletion) that a change or a deletion may take."
     )
 }
 

@@ -42,6 +42,7 @@ struct ACLType: ResourceType {
             .defaulted(.string("*")),
             "The client's IP address. Default: `*`, for all."
         ),
+        .accept,
     ]
 
     /// The cluster has no name, so its ID ends with the resource type.
@@ -108,6 +109,24 @@ struct ACLType: ResourceType {
             "resource_name",
             "Name the \(typeName) without its tenant."
         )
+    }
+
+    /// A denial that becomes narrower widens access, and so does a permission that loses its host.
+    func review(_ change: inout ResourceChange, _ client: AdminClient?) async throws {
+        guard let prior = change.prior, Value.map(change.planned.attributes).isKnown else { return }
+        let new = rules(of: change.planned)
+        let risks = rules(of: prior).filter { !new.contains($0) }
+            .flatMap { LossPlan(dropping: $0).risks }
+        change.losses = LossPlan(change.losses.action, risks: risks)
+        guard !prior["deny"].isTrue, change.config["host"] == .null,
+            prior["host"] != change.planned["host"]
+        else { return }
+        let text = "the configuration has no host, so every host is allowed"
+        change.losses.add(.loss, LossPlan.accessRisk, text, fix: "set host")
+    }
+
+    func deletionRisks(_ state: Object) -> [LossPlan.Risk] {
+        rules(of: state).flatMap { LossPlan(dropping: $0).risks }
     }
 
     func read(_ state: Object, _ client: AdminClient) async throws -> Object? {

@@ -62,7 +62,8 @@ struct CachePrefixType: ResourceType {
             "regions",
             .stringSet,
             .defaulted(.list([])),
-            "The only regions that may hold partitions. Default: those of the tenant."
+            "The only regions that may hold partitions. Default: those of the tenant.",
+            risk: LossPlan.regionRisk
         ),
         Attribute(
             "leader_region",
@@ -70,6 +71,7 @@ struct CachePrefixType: ResourceType {
             .optional,
             "The region that should lead the partitions."
         ),
+        .accept,
     ]
 
     func holdsData(in state: Object) -> Bool { isDurable(state) }
@@ -119,7 +121,7 @@ struct CachePrefixType: ResourceType {
 
     func review(_ change: inout ResourceChange, _ client: AdminClient?) async throws {
         guard let prior = change.prior else { return }
-        change.losses = resource(change.planned).losses(since: resource(prior))
+        change.losses = resource(change.planned).plan(since: resource(prior))
         guard let count = prior["partitions"].integer,
             let wanted = change.planned["partitions"].integer, wanted != count
         else { return }
@@ -176,6 +178,10 @@ struct CachePrefixType: ResourceType {
 
     func deletionTarget(_ state: Object) -> Deletable? {
         .cachePrefix(state["prefix"].string ?? "", tenant: state.tenant)
+    }
+
+    func deletionRisks(_ state: Object) -> [LossPlan.Risk] {
+        CachePrefixResource(nil, mode: .volatile).plan(since: resource(state)).risks
     }
 
     func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {

@@ -23,9 +23,11 @@ struct KeyspaceType: ResourceType {
             "regions",
             .stringSet,
             .defaulted(.list([])),
-            "The only regions that may hold replicas. Default: those of the tenant."
+            "The only regions that may hold replicas. Default: those of the tenant.",
+            risk: LossPlan.regionRisk
         ),
         Attribute("leader_region", .string, .optional, "The region that should lead."),
+        .accept,
     ]
 
     func validate(_ config: Object) throws(Problem) {

@@ -19,9 +19,16 @@ struct QuotaType: ResourceType {
                 "A user, or `*` for each user without a limit of its own. Default: the whole tenant.",
                 isIdentity: true
             ),
+            .accept,
         ]
         + QuotaKind.allCases.map {
-            Attribute($0.attribute, .integer(1...Int64.max), .optional, $0.summary)
+            Attribute(
+                $0.attribute,
+                .integer(1...Int64.max),
+                .optional,
+                $0.summary,
+                risk: LossPlan.accessRisk
+            )
         }
 
     func id(of object: Object) -> [Value] {

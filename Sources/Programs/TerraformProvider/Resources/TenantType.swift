@@ -22,13 +22,15 @@ struct TenantType: ResourceType {
             "regions",
             .stringSet,
             .defaulted(.list([])),
-            "The only regions that may hold its data. Default: all."
+            "The only regions that may hold its data. Default: all.",
+            risk: LossPlan.regionRisk
         ),
         Attribute(
             "suspended",
             .bool,
             .defaulted(.bool(false)),
-            "Whether all its clients are rejected. Default: `false`."
+            "Whether all its clients are rejected. Default: `false`.",
+            risk: LossPlan.accessRisk
         ),
         Attribute(
             "force_destroy",
@@ -37,6 +39,7 @@ struct TenantType: ResourceType {
             "Whether to delete it even if it still has topics, or keyspaces other than `default`. "
                 + "Default: `false`."
         ),
+        .accept,
     ]
 
     func id(of object: Object) -> [Value] { [object["name"]] }
@@ -98,6 +101,18 @@ struct TenantType: ResourceType {
                 "The tenant \(state.name) is not empty",
                 "Deleting it would delete its topics (\(tenant.topics)) and keyspaces "
                     + "(\(tenant.keyspaces)). Delete them first, or apply force_destroy = true."
+            )
+        }
+        let risk = CachePrefixResource.dataRisk
+        if tenant.keyspaces > 1, !state["accept"].strings.contains(risk),
+            let prefix = try await client.cachePrefixes(in: state.name).first(where: {
+                $0.mode == .durable
+            })
+        {
+            throw Problem(
+                "The tenant \(state.name) has durable keys",
+                "Deleting it would delete those under '\(prefix.name)'. "
+                    + "Delete the prefix first, or apply accept = \([risk])."
             )
         }
         try await client.deleteTenant(state.name)

@@ -33,6 +33,7 @@ struct TopicType: ResourceType {
             .defaulted(.map([:])),
             "Topic settings such as `retention.ms`. Those that it lacks have their defaults."
         ),
+        .accept,
     ]
 
     func validate(_ config: Object) throws(Problem) {
@@ -70,26 +71,44 @@ struct TopicType: ResourceType {
             )
         }
         guard let client, planned != prior, planned["name"].isKnown else { return }
-        let changes = try await checkSettings(of: planned, client)
+        let changes = try await checkSettings(of: planned, since: prior, client)
         guard let prior else { return }
-        if planned["settings"].isKnown {
-            let changed = planned["settings"].stringMap.changes(since: prior["settings"].stringMap)
-            change.losses =
-                changes?.flatMap(\.expectedLosses) ?? DataLoss.possible(changing: changed.keys)
-        } else {
-            change.losses = ["its settings are not known yet, and may shorten its retention"]
+        guard planned["settings"].isKnown else {
+            // Terraform plans again, with the values, before it applies.
+            change.losses.effects = [
+                "its settings are not known yet, and may shorten its retention"
+            ]
+            return
         }
+        guard let changes else {
+            let changed = planned["settings"].stringMap.changes(since: prior["settings"].stringMap)
+            change.losses.effects = Retention.possibleLosses(changing: changed.keys)
+            for (name, old) in prior["settings"].stringMap where changed[name] == .some(nil) {
+                change.losses.add(removing: name, was: old)
+            }
+            return
+        }
+        let risks = changes.flatMap { $0.risks ?? [] }
+        let effects = changes.flatMap(\.expectedLosses).filter {
+            !risks.map(\.description).contains($0)
+        }
+        change.losses = LossPlan(change.losses.action, effects: effects, risks: risks)
     }
 
     /// Has the cluster reject invalid settings now, before a replacement has deleted the old topic.
     ///
     /// Quotas, rights and regions may depend on other changes in the same plan, so they are not checked.
     /// It returns the cluster's plan, or nil if one of those prevents it.
-    private func checkSettings(of planned: Object, _ client: AdminClient) async throws -> [Change]?
-    {
+    private func checkSettings(
+        of planned: Object,
+        since prior: Object?,
+        _ client: AdminClient
+    ) async throws -> [Change]? {
         var topic = resource(planned)
         topic.partitions = nil
-        topic.settings = topic.settings?.filter { !$0.key.hasPrefix("placement.") }
+        for name in planned["settings"].stringMap.keys where name.hasPrefix("placement.") {
+            topic.settings?[name] = prior?["settings"].stringMap[name]
+        }
         var tenant = TenantResource(name: planned.tenant)
         tenant.topics = [topic]
         var request = ApplyRequest(Manifest(tenants: [tenant]), prune: false)
@@ -140,7 +159,8 @@ struct TopicType: ResourceType {
         let partitions = new.partitions == old.partitions ? nil : new.partitions
         try await client.update(
             TopicUpdate(name: new.name, partitions: partitions, settings: settings),
-            in: prior.tenant
+            in: prior.tenant,
+            accepting: change.planned["accept"].strings
         )
         return [:]
     }

@@ -53,7 +53,7 @@ struct UserType: ResourceType {
         if let client, let text = password.string {
             var desired = TenantResource(name: prior.tenant)
             desired.users = [UserResource(name: prior.name, password: text)]
-            if try await client.converge(desired, isDryRun: true).isEmpty { return }
+            if try await client.plan(desired).changes.isEmpty { return }
         }
         change.planned[Self.version] = .unknown
     }

@@ -34,6 +34,9 @@ struct Attribute: Sendable {
     /// Whether it stays out of plans and state.
     var isWriteOnly = false
 
+    /// The risk of omitting it while it has a value, which then restricts nothing.
+    var risk: String?
+
     init(
         _ name: String,
         _ kind: Kind,
@@ -41,7 +44,8 @@ struct Attribute: Sendable {
         _ summary: String,
         isIdentity: Bool = false,
         isSensitive: Bool = false,
-        isWriteOnly: Bool = false
+        isWriteOnly: Bool = false,
+        risk: String? = nil
     ) {
         self.name = name
         self.kind = kind
@@ -50,6 +54,7 @@ struct Attribute: Sendable {
         self.isIdentity = isIdentity
         self.isSensitive = isSensitive
         self.isWriteOnly = isWriteOnly
+        self.risk = risk
     }
 
     /// Checks what Terraform's types leave open: the range of a number, and nulls in a collection.

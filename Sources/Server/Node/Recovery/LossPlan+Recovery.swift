@@ -69,11 +69,12 @@ extension LossPlan {
             let hasObjects = try CLIError.reading { () throws(FileError) in
                 try other.hasObjects(missingIn: survivors.own)
             }
-            if hasObjects {
+            guard hasObjects else { continue }
+            for (name, data) in [("tiered-records", "tiered records"), ("backups", "backups")] {
                 add(
-                    .loss,
-                    "local-objects",
-                    "\(other.objectsPath) has tiered records or backups that this node lacks",
+                    .unknown,
+                    name,
+                    "\(other.objectsPath) has objects that this node lacks, which may be \(data)",
                     fix: "copy its files into \(survivors.own.objectsPath)"
                 )
             }

@@ -138,7 +138,7 @@ struct NodeStores: Sendable {
         return found
     }
 
-    /// Nil also after a failed read, which must not turn into the risk that `--force` accepts.
+    /// Nil also after a failed read, which leaves the copy unverified.
     private func tieredDigests(
         of objects: [ObjectInfo],
         in store: any ObjectStore

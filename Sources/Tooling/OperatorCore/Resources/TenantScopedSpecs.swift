@@ -22,11 +22,18 @@ extension CustomResource where Spec: TenantScopedSpec {
     /// The name within the tenant.
     public var localName: String { spec?.name ?? metadata.name }
 
-    /// Throws if the plan deletes records, unless the object's annotation allows this plan or every one.
+    /// Throws if the plan discards anything, unless the object's annotation has the plan's ID.
+    ///
+    /// The value `always` approves the deletion of records, and no other risk.
     public func requireApproval(of plan: ApplyResponse) throws(Outcome) {
-        let losses = (plan.plan ?? LossPlan(applying: plan.changes, .unknown)).effects
+        var open = plan.plan ?? LossPlan(applying: plan.changes, .unknown)
         let approval = metadata.annotations?[Marks.allowDataLoss]
-        guard !losses.isEmpty, approval != plan.planId, approval != "always" else { return }
+        if approval == "always" {
+            open.effects = []
+            open.accept([LossPlan.retentionRisk])
+        }
+        let losses = open.effects + open.unaccepted.map(\.description)
+        guard !losses.isEmpty, approval != plan.planId else { return }
         throw Outcome(
             .needsApproval,
             "nothing was applied: \(losses.joined(separator: "; ")); to go ahead, "

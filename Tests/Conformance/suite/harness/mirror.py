@@ -1,6 +1,7 @@
 """Two regions for `martlet mirror`, and its commands with saved contexts."""
 
 import json
+import re
 import shlex
 import signal
 from contextlib import ExitStack
@@ -106,3 +107,8 @@ def wait_for_log(mirror, text):
         return text in mirror.log
 
     wait_until(is_logged, f"{text!r} in {mirror.log_path}", 100)
+
+
+def advised_consent(refusal):
+    """The `--accept` flags that a refusal suggests."""
+    return " ".join(re.findall(r"--accept [a-z-]+", refusal.stderr)).split()

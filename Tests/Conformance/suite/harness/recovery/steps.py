@@ -271,7 +271,8 @@ def apply(model):
     topics[changed[2]] = model.random.choice(
         [{}, {"retention.ms": "1"}, {"retention.ms": "-1", "retention.bytes": "0"}]
     )
-    changes = json.loads(_apply(model.site, TENANT, topics, "--prune").stdout)["changes"]
+    applied = _apply(model.site, TENANT, topics, "--prune", "--accept=retention")
+    changes = json.loads(applied.stdout)["changes"]
     losses = [each for each in changes if each["action"] == "delete" or each.get("losses")]
     named = {(TENANT, each["kind"], each["name"]) for each in losses}
     assert named <= {changed, pruned}, changes

@@ -183,8 +183,7 @@ class Workload:
         """Move a consumer group and a share group, forward or back."""
         for collection, group in (("groups", "billing/ü"), ("queues", "workers")):
             topic = self.any_topic(tenant)
-            reset = {"topic": topic[2], "to": "offset", "value": self.random.choice([0, 2, 5, 10**9])}
-            reset["accept"] = ["past-end"]
+            reset = {"topic": topic[2], "to": self.random.choice(["start", "end"])}
             moved = retry(self.site.api(tenant).post, f"{collection}/{segment(group)}/offsets", reset)
             for each in moved["partitions"]:
                 self.ledger.write((*topic, collection, group, each["partition"]), each["offset"])

@@ -4,7 +4,7 @@ import { count } from "../../core/format.js";
 import { Resource } from "../../core/resource.js";
 import { href, path } from "../../core/url.js";
 import { button } from "../../ui/buttons.js";
-import { formDialog } from "../../ui/dialog.js";
+import { acceptedRisks, formDialog, planConsent } from "../../ui/dialog.js";
 import { field, InputError, textArea } from "../../ui/fields.js";
 import { badge, chips, pageHeader, section, stats } from "../../ui/layout.js";
 import { slicedTable } from "../../ui/list.js";
@@ -118,12 +118,21 @@ function editPolicy({ name, policy, policy_revision }, onChanged) {
       throw new InputError(input, `The policy is not valid JSON: ${error.message}`);
     }
   }
+  const consent = planConsent("Replace the policy");
+  const put = (query) =>
+    api.put(path`/services/${name}/policy`, parsed(), { if_revision: policy_revision, ...query });
   formDialog({
     title: `Policy of ${name}`,
     action: "Save",
     isWide: true,
-    fields: field("Policy", input, "JSON with the fields of “martlet service policy set”."),
-    submit: () => api.put(path`/services/${name}/policy`, parsed(), { if_revision: policy_revision })
-      .then(onChanged).then(() => `Saved the policy of ${name}`),
+    fields: [
+      field("Policy", input, "JSON with the fields of “martlet service policy set”."),
+      consent.element,
+    ],
+    async submit() {
+      if (!consent.approves(await put({ dry_run: true }))) return undefined;
+      await onChanged(await put({ accept: acceptedRisks(consent.element)?.join(",") }));
+      return `Saved the policy of ${name}`;
+    },
   });
 }

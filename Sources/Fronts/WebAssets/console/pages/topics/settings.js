@@ -1,7 +1,7 @@
 import { h } from "../../core/dom.js";
 import { duration, size } from "../../core/format.js";
 import { iconButton } from "../../ui/buttons.js";
-import { formDialog, planConsent } from "../../ui/dialog.js";
+import { acceptedRisks, formDialog, planConsent } from "../../ui/dialog.js";
 import { field, textInput } from "../../ui/fields.js";
 import { badge, muted } from "../../ui/layout.js";
 import { bind, emptyState } from "../../ui/states.js";
@@ -81,7 +81,7 @@ function changeDialog({ title, action, fields, settings, done }, update, preview
     async submit() {
       const changes = { settings: settings() };
       if (!consent.approves(await preview(changes))) return undefined;
-      await update(changes);
+      await update({ ...changes, accept: acceptedRisks(consent.element) });
       return done;
     },
   });

@@ -1,0 +1,63 @@
+// The risks of a declaration that leaves out a rule. Nothing in it names the rule, so consent must (ADR 66).
+extension LossPlan {
+    /// The topic settings that reject writes, with the value at which they reject none.
+    private static let topicRules = [
+        "min.insync.replicas": "1", "confluent.key.schema.validation": "false",
+        "confluent.value.schema.validation": "false",
+    ]
+
+    /// The quotas and topic rules that an update removes.
+    init(removingRules change: Change) {
+        self.init("\(change.action) \(change.kind) \(change.path)")
+        for field in change.fields where field.to == nil {
+            guard let old = field.from else { continue }
+            if change.kind == .quotas {
+                add(removingQuota: field.name)
+            } else {
+                add(removing: field.name, was: old)
+            }
+        }
+    }
+
+    /// Adds the risk of removing a topic's setting, if that is a rule.
+    public mutating func add(removing name: String, was old: String) {
+        if name == TopicResource.regionsSetting {
+            let text = "its data is no longer kept to the regions \(old)"
+            add(.loss, Self.regionRisk, text, fix: "declare the regions")
+        } else if Self.topicRules[name] ?? old != old {
+            let text = "without \(name)=\(old), it accepts writes that it rejects now"
+            add(.loss, Self.accessRisk, text, fix: "declare the setting")
+        }
+    }
+
+    /// The plan of removing an ACL that is no longer declared.
+    public init(dropping acl: ACLRule, opensResource: Bool = false) {
+        self.init("remove an ACL")
+        guard acl.deny == true || opensResource else { return }
+        let text =
+            acl.deny == true
+            ? "what '\(acl)' denies may be allowed"
+            : "until the cluster is secured, a resource without ACLs is open to everyone"
+        add(.loss, Self.accessRisk, text, fix: "declare the ACL")
+    }
+
+    /// Adds the risk of a user group's plan, in which members are left out of a group with deny rules.
+    public mutating func addDenials(ofGroup name: String, among acls: [ACLRule]) {
+        guard !effects.isEmpty else { return }
+        for acl in acls where acl.deny == true && acl.user == "Group:" + name {
+            let text = "the members that are left out escape '\(acl)'"
+            add(.loss, Self.accessRisk, text, fix: "list those members too")
+        }
+    }
+
+    public mutating func add(removingQuota name: String) {
+        add(.loss, Self.accessRisk, "the \(name) quota is removed", fix: "declare the quota")
+    }
+}
+
+extension ACLRule {
+    func hasResource(of other: ACLRule) -> Bool {
+        resourceType == other.resourceType && prefix == other.prefix
+            && (resourceName ?? "").utf8.elementsEqual((other.resourceName ?? "").utf8)
+    }
+}
