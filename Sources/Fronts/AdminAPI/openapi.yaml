@@ -271,6 +271,7 @@ paths:
                 partitions: {type: integer, minimum: 1, maximum: 2147483647}
                 settings: {type: object, additionalProperties: {type: [string, "null"]}}
                 dry_run: {type: boolean}
+                accept: {type: array, items: {type: string}, description: The names of the plan's risks to accept.}
       responses:
         "200":
           description: After a dry run, the ways in which the change would delete records.
@@ -472,7 +473,7 @@ paths:
     parameters: [{$ref: "#/components/parameters/name"}]
     post:
       operationId: resetOffsets
-      summary: Resets the offsets of a group that has no members; skipping records with a position past the end needs `accept`.
+      summary: Resets the offsets of a group that has no members. A position past the end is rejected if it would skip records.
       tags: [groups]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/OffsetReset"}}}}
       responses:
@@ -1515,13 +1516,15 @@ paths:
       tags: [discovery]
       parameters:
         - {name: if_revision, in: query, description: "Fail with 409 unless this is the service's `policy_revision`.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
+        - {$ref: "#/components/parameters/dryRun"}
+        - {$ref: "#/components/parameters/accept"}
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/ServicePolicy"}}}
       responses:
         "200":
-          description: The policy's revision.
-          content: {application/json: {schema: {type: object, required: [revision], properties: {revision: {type: integer}}}}}
+          description: The policy's revision, or the plan of a dry run.
+          content: {application/json: {schema: {type: object, properties: {revision: {type: integer}, plan: {$ref: "#/components/schemas/LossPlan"}}}}}
         default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteServicePolicy
@@ -1804,6 +1807,7 @@ paths:
                 prune: {type: boolean, description: "Delete the keyspaces, topics, users and ACLs that a given list lacks."}
                 dry_run: {type: boolean}
                 plan_id: {type: string, description: "Fail with 409 unless the changes are those of the dry run that returned it."}
+                accept: {type: array, items: {type: string}, description: The names of the plan's risks to accept.}
       responses:
         "200":
           description: The changes that were made, or that would be made.
@@ -2709,7 +2713,8 @@ components:
         kind: {type: string, enum: [tenant, quotas, keyspace, topic, cache-prefix, user, acl]}
         tenant: {type: string}
         name: {type: string, description: "For quotas, the user, or empty for the whole tenant."}
-        losses: {type: array, description: The ways in which the change deletes records or keys., items: {type: string}}
+        losses: {type: array, description: "The records, keys or rules that the change discards.", items: {type: string}}
+        risks: {type: array, description: "Those of `losses` that need `accept`, as in a plan.", items: {type: object}}
         fields:
           type: array
           items: {type: object, required: [name], properties: {name: {type: string}, from: {type: string}, to: {type: string}}}

@@ -71,10 +71,6 @@ extension LossPlan {
         return plan
     }
 
-    public static func changing(topic name: String, losses: [String]) -> LossPlan {
-        LossPlan("change topic \(name)", effects: losses)
-    }
-
     public static func purging(_ items: [TrashSummary]) -> LossPlan {
         LossPlan(
             "purge \(Count.of(items.count, "item")) from the trash",

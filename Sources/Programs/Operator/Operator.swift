@@ -24,6 +24,12 @@ struct Operator: AsyncParsableCommand {
     @Option(help: "A namespace to manage. Repeatable. (default: all)")
     var namespace: [String] = []
 
+    @Option(
+        help:
+            "The operator's RoleBinding in each --namespace, which must outlast the resources there."
+    )
+    var roleBinding: String?
+
     @Option(help: "Kubernetes's DNS domain.")
     var clusterDomain = "cluster.local"
 
@@ -104,7 +110,8 @@ struct Operator: AsyncParsableCommand {
                 resync: .seconds(resyncSeconds),
                 logger: logger
             )
-            try await serve(Manager(environment, namespaces: namespace), election, environment)
+            let manager = Manager(environment, namespaces: namespace, roleBinding: roleBinding)
+            try await serve(manager, election, environment)
             await election.release()
         }
     }

@@ -43,7 +43,7 @@ CASES = {
     "lease revoke": Case("martlet kv put NAME 1 --lease LEASE", "LEASE", "martlet kv get NAME"),
     "topic set": Case(
         "martlet topic create NAME retention.ms=987654321 && martlet produce NAME old",
-        "NAME retention.ms=1000",
+        "NAME retention.ms=1 --accept retention",
         "martlet topic describe NAME -o json",
         "987654321",
     ),
@@ -70,8 +70,12 @@ CASES = {
         "martlet keyspace list",
         "NAME/extra",
     ),
-    "cluster config set": Case(RETENTION, "log.retention.hours=99", "martlet cluster config list", "9999"),
-    "cluster config unset": Case(RETENTION, "log.retention.hours", "martlet cluster config list", "9999"),
+    "cluster config set": Case(
+        RETENTION, "log.retention.hours=99 --accept retention", "martlet cluster config list", "9999"
+    ),
+    "cluster config unset": Case(
+        RETENTION, "log.retention.hours --accept retention", "martlet cluster config list", "9999"
+    ),
     "cluster deletion resume": Case(
         f"{TOPIC} && martlet cluster deletion pause --topic NAME",
         "--topic NAME",
@@ -151,6 +155,7 @@ ELSEWHERE = {
     "test_lost_quorum.py": commands("start"),
     "test_mirror_plan.py": commands("mirror: promote, import-acls"),
     "test_mistakes.py": commands("cluster upgrade finalize"),
+    "test_omissions.py": commands("service policy set"),
     "test_recover.py": commands("recover"),
     "test_cli_everyday.py": commands("kv txn"),
     "test_removal_risks.py": commands("cluster: remove, replace"),
@@ -169,7 +174,7 @@ WITHOUT_LOSS = commands("""
     cluster: add, promote, drain, undrain, rebalance, transfer-leader, deletion pause;
     backup: create, cancel, adopt; snapshot: save, restore; mirror run;
     flag: apply, enable, disable, rollback; schema: register, config, mode, import; cache: set, delete;
-    service: run, register, heartbeat, drain, resume, set-weight, deregister, policy set, certificate;
+    service: run, register, heartbeat, drain, resume, set-weight, deregister, certificate;
     encryption rotate; object-store: check, recover, copy; bench: kv, stream, run
 """)
 

@@ -411,7 +411,7 @@ def test_groups(tenants, root, acme, name):
     assert [(group["name"], group["lag"]) for group in listed] == [(g, 10 - n) for n, g in enumerate(groups)]
 
     path = f"groups/{segment(groups[2])}"
-    reset = {"topic": topic, "to": "offset", "value": 99, "accept": ["past-end"]}
+    reset = {"topic": topic, "to": "end"}
     moved = [{"partition": 0, "before": 2, "offset": 10}]
     assert acme.post(f"{path}/offsets", reset | {"dry_run": True})["partitions"] == moved
     assert committed_offset(tenants.acme, groups[2], topic) == 2

@@ -90,8 +90,8 @@ def test_a_failed_replace_resumes_and_keeps_what_was_written_to_finished_items(s
     for path, data in objects.items():
         path.write_bytes(data)
     assert "topic late" in backup(site, "verify", saved)["resources"]
-    assert "--accept unfinished-replace" in failure(site, "restore", saved, "--skip-existing")
-    assert "--accept unfinished-restore" in failure(site, "delete", saved)
+    assert "may not have replaced" in failure(site, "restore", saved, "--skip-existing")
+    assert "a restore of it is unfinished" in failure(site, "delete", saved)
     write(site, ["early"], "new")
     job = resume_as_advised(output)
     assert (values(site, "late"), value(site, "late")) == ([b"good late"], "good late")
@@ -304,7 +304,7 @@ def test_a_replace_that_is_killed_in_any_phase_resumes(make_cluster, s3, tmp_pat
                 cluster.start()
             assert cli.wait(120) != 0
         if victim == "node":
-            assert "unfinished-replace" in failure(cluster, "restore", saved, "--skip-existing")
+            assert "may not have replaced" in failure(cluster, "restore", saved, "--skip-existing")
         resume_as_advised(cli.log)
         assert (values(cluster, "orders"), value(cluster, "orders")) == ([b"good orders"], "good orders")
         cluster.start()

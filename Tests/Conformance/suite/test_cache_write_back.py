@@ -113,7 +113,7 @@ def test_a_removal_waits_for_writes_that_cannot_be_flushed(make_cluster, remedy)
         cluster.cli("keyspace", "drop", "full", "--yes")
         cluster.cli("trash", "purge", "full", "--yes")
     else:
-        cluster.cli("cluster", "remove", node.name, "--yes", "--force")
+        cluster.cli("cluster", "remove", node.name, "--accept", "write-back-keys,offline-partitions")
     node.process.wait(60)
     assert ("write-back keys" in node.log) == (remedy == "force")
 

@@ -256,7 +256,7 @@ def test_destructive_commands_preview_and_ask(degraded, name):
         (("cluster", "remove", "n3"), None),
         (("cluster", "replace", "n3", f"localhost:{free_port()}"), None),
         (("topic", "set", name, "retention.ms=1000000"), "y"),
-        (("cluster", "config", "set", "log.retention.hours=200"), "y"),
+        (("cluster", "config", "set", "log.retention.hours=100", "--accept=retention"), "y"),
         (reset, "y"),
         (("kv", "del", name), "y"),
         (("user", "delete", name), "yes"),

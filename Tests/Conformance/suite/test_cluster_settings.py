@@ -134,7 +134,7 @@ def test_command_line(cluster, admin):
     shadowed = config(cluster, "set", "log.retention.hours=1", check=False)
     assert "log.retention.ms is set and takes precedence" in shadowed.stderr
     assert stored(cluster) == {"log.retention.ms": "-1"}
-    config(cluster, "unset", "log.retention.ms")
+    config(cluster, "unset", "log.retention.ms", "--accept=retention")
     assert config(cluster, "get", "log.retention.ms").stdout == "604800000\n"
 
 

@@ -159,7 +159,7 @@ def assert_rules_are_read_only(api, etcd):
             call(request, metadata=etcd.metadata, timeout=60)
     route = "keyspaces/__martlet_cache/key"
     assert api.status("PUT", route, {"value": {"data": "{"}}, key=key.decode()) == 409
-    assert api.status("DELETE", route, key=key.decode(), accept="service-state") == 409
+    assert api.status("DELETE", route, key=key.decode()) == 409
     read = rpc.TxnRequest(success=[rpc.RequestOp(request_range=rpc.RangeRequest(key=key))])
     assert b"durable" in etcd.kv.Txn(read).responses[0].response_range.kvs[0].value
 
@@ -311,11 +311,11 @@ def test_only_the_cache_changes_a_partition(owner, tmp_path):
     for words in [
         ("keyspace", "import", name, tmp_path / "snapshot"),
         ("kv", "put", "k", "v", *selected),
-        ("kv", "del", "k", *selected, "--accept", "service-state"),
         ("kv", "watch", "k", *selected),
         ("lease", "grant", "60", *selected),
     ]:
         assert "durable cache prefix" in refusal(owner.cli(*words, check=False)), words
+    assert "service's own commands" in refusal(owner.cli("kv", "del", "k", *selected, check=False))
     fill(client(owner))
     etcd = owner.etcd(keyspace=name)
     for call, request in [
@@ -559,14 +559,14 @@ def test_apply_and_export(tenants, tenant, tmp_path):
 
     backed = {"prefix": "orders:", "mode": "write-through"}
     assert "cannot be changed" in refusal(apply([orders | {"partitions": 3}], check=False))
-    assert "--prune" in refusal(apply([backed], check=False))
+    assert "--accept durable-data" in refusal(apply([backed], check=False))
     assert "no changes" in apply([]).stdout
     for prefixes in ([backed, users], [users]):
         difference = apply(prefixes, "--prune", "-o", "json", command="diff", check=False)
         (change,) = json.loads(difference.stdout)["changes"]
         assert change["destructive"] and change["losses"] == ["its durable keys are deleted"]
     assert_filled(cache)
-    apply([users], "--prune")
+    apply([users], "--prune", "--accept", "durable-data")
     assert cache.get("orders:1") is None
 
 
@@ -575,7 +575,7 @@ def test_apply_and_export(tenants, tenant, tmp_path):
 def test_the_provider(tenants, tenant, owner, tmp_path):
     resource = (
         f'resource "martlet_cache_prefix" "all" {{\n tenant = "{tenant}"\n prefix = ""\n mode = "durable"\n'
-        " partitions = 2\n clearable = false\n lifecycle { prevent_destroy = true }\n}\n"
+        " partitions = 2\n clearable = false\n}\n"
     )
     (tmp_path / "tofu").mkdir()
     tofu = Installation(tmp_path / "tofu")
@@ -588,9 +588,11 @@ def test_the_provider(tenants, tenant, owner, tmp_path):
     workspace.assert_converged()
     assert "cannot be changed" in workspace.edit("partitions = 2", "partitions = 3").run("plan", code=1)
     workspace.edit('"durable"\n partitions = 3', '"write-back"\n keyspace = "default"')
-    assert "prevent_destroy" in workspace.apply(code=1)
+    assert 'accept = ["durable-data"]' in workspace.apply(code=1)
     assert_filled(client(owner))
-    workspace.edit("lifecycle { prevent_destroy = true }", "").edit('prefix = ""', 'prefix = "user:"')
+    backed, consent = workspace.text, 'accept = ["durable-data"]'
+    workspace.write(provider_block(tenants.admin) + resource.replace("clearable = false", consent)).apply()
+    workspace.write(backed).edit('prefix = ""', 'prefix = "user:"')
     assert "durable keys under '' are deleted" in workspace.apply()
     workspace.assert_converged()
     assert "1 changed" in workspace.edit("write-back", "write-through").apply()

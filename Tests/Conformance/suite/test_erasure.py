@@ -53,7 +53,7 @@ def trim_within_a_batch(cluster, name, secret):
 def expire_records(cluster, name, secret):
     produce(cluster, create_topic(cluster, name), [secret])
     yield
-    cluster.cli("topic", "set", name, "retention.ms=1", "--yes")
+    cluster.cli("topic", "set", name, "retention.ms=1", "--accept=retention")
     yield
 
 

@@ -51,6 +51,7 @@ DESTRUCTIVE = {
     "POST revocations": ({"id": TOKEN}, {}),
     "PUT user-groups/{name}": ({"members": []}, {}),
     "PATCH acls": ({"remove": [ACL]}, {}),
+    "PUT services/{name}/policy": ({}, {}),
     "DELETE services/{name}/policy": (None, {}),
     "DELETE backups/{name}": (None, {}),
     "POST restores": ({"topic": "x", "replace": True}, {}),
@@ -69,8 +70,7 @@ WITHOUT_PLAN = {
         DELETE services/{name}/instances/{id}""",
     "writes only the values that it names": """PUT keyspaces/{name}/key, PUT cache/key, DELETE cache/key,
         PATCH users/{name}, PATCH tenants/{name}/quotas, PATCH queues/{name}/settings,
-        PUT services/{name}/policy, PUT services/{name}/instances/{id},
-        PATCH services/{name}/instances/{id}""",
+        PUT services/{name}/instances/{id}, PATCH services/{name}/instances/{id}""",
 }
 COMMANDS = [
     "apply --prune -f <(echo 'topics: []')",
@@ -127,7 +127,7 @@ def api(tenants):
         ("POST", "queues/q/offsets", {"topic": "x", "to": "start"}),
         ("PUT", "keyspaces/x/key?key=k", value),
         ("PUT", "flag-sets/x", {"flags": {"a": FLAG}}),
-        ("PUT", "services/x/policy", {"timeout_ms": 5}),
+        ("PUT", "services/x/policy", {"timeout_ms": 5, "mtls": {}}),
         ("PUT", "cache/prefix?prefix=k", RULE),
         ("PUT", "cache/key?key=volatile", value),
         ("POST", "cluster/deletion/pause", {"topic": "x"}),
@@ -190,7 +190,7 @@ def test_a_dry_run_needs_permission_and_changes_nothing(tenants, api, route):
     response = api.call(method, path, body, **query)
     plan = (finish(api, response) if path == "restores" else response)["plan"]
     # The cluster is at the newest level already.
-    assert plan["effects"] or path == "upgrade"
+    assert plan["effects"] or plan["risks"] or path == "upgrade"
     assert state(api) == before
 
 
@@ -206,7 +206,7 @@ def test_the_prompt_shows_the_dry_runs_plan_although_all_output_is_redirected(ap
 
 
 @pytest.mark.parametrize(("kind", "field"), [("group", "committed"), ("queue", "start_offset")])
-def test_a_reset_past_the_end_needs_consent(api, shell, name, kind, field):
+def test_a_reset_past_the_end_skips_nothing(api, shell, name, kind, field):
     def offset():
         return api.get(f"{kind}s/{name}")["partitions"][0][field]
 
@@ -214,13 +214,12 @@ def test_a_reset_past_the_end_needs_consent(api, shell, name, kind, field):
     reset = partial(api.post, f"{kind}s/{name}/offsets")
     shell.run(f"{command} start")
     for position in (now, "2999-01-01"):
-        done = shell.run(f"{command} {position} --accept past-edn", check=False)
-        assert done.returncode == 1 and "did you mean 'past-end'" in done.stderr
-    with pytest.raises(APIError, match="409") as refusal:
+        done = shell.run(f"{command} {position}", check=False)
+        assert done.returncode == 1 and "would be skipped" in done.stderr
+    with pytest.raises(APIError, match="would be skipped"):
         reset({"topic": "x", "to": "time", "value": now * 1000})
-    assert [risk["name"] for risk in refusal.value.body["plan"]["risks"]] == ["past-end"]
     assert offset() == 0
-    shell.run(f"{command} {now} --accept other,past-end")
+    shell.run(f"{command} end")
     assert offset() > 0
     assert not reset({"topic": "x", "to": "offset", "value": now})["plan"]["risks"]
 
@@ -277,13 +276,13 @@ def test_a_script_is_warned_only_of_what_happened(shell, name):
 @pytest.mark.long
 def test_the_consoles_forms_need_consent(tenants, api):
     api.post("tenants", {"name": "edited", "admins": ["al"]})
-    api.post("groups/late/offsets", {"topic": "x", "to": "start"})
-    reset, rule = {"Reset to": "An offset", "Offset": "99"}, {"Prefix": "c", "History": "compact"}
+    api.put("services/tls/policy", {"mtls": {}})
+    policy, rule = {"Policy": '{"dns": true}'}, {"Prefix": "c", "History": "compact"}
     with chromium() as browser, Console(browser, console_url(tenants.cluster.nodes[0])) as console:
         console.open("/")
         console.log_in(tenants.root)
         for page, path, button, fields, consent in [
-            ("/groups/late", "groups/late", "Reset offsets", reset, "Accept this risk (past-end)"),
+            ("/services/tls", "services/tls", "Edit policy", policy, "Accept this risk (wider-access)"),
             ("/tenants/edited", "tenants/edited", "Edit tenant", {"Admins": "bo"}, "Remove these admins"),
             ("/cache", "cache/prefixes", "Back a prefix", rule, "Accept these effects"),
         ]:

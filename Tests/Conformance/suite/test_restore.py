@@ -132,7 +132,7 @@ def test_lowered_quotas_and_defaults_stop_nothing(tenants, root):
     produce(admin, create_topic(admin, "events", 2, config=settings), [b"kept"])
     admin.cli("keyspace", "create", "extra")
     admin.cli("kv", "put", "a", "kept", "--keyspace", "extra")
-    root.cli("cluster", "config", "set", "log.retention.hours=48")
+    root.cli("cluster", "config", "set", "log.retention.hours=48", "--accept=retention")
     root.cli("quota", "set", "--tenant", "full", "partitions=1", "keyspaces=1", "storage=1")
     quotas = root.cli("quota", "list", "--tenant", "full").stdout
     saved = backup(root, "create")["id"]

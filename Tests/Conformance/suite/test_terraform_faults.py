@@ -62,8 +62,8 @@ def test_a_rename_warns_and_an_invalid_one_deletes_nothing(tenants, workspace):
     space.apply()
     tenants.sync()
     produce(admin, "old", [b"kept"])
-    assert "Updating topic rename/old can delete its data" in space.edit('"-1"', '"1000"').run("plan")
-    space.edit('"1000"', '"-1"')
+    assert "Refusing to update topic rename/old" in space.edit('"-1"', '"1"').run("plan", code=1)
+    space.edit('"1"', '"-1"')
     output = space.edit('"old"', '"new"').run("plan")
     assert "must be replaced" in output and "Replacing topic rename/old deletes its data" in output
     assert "retention.ms" in space.edit('"-1"', '"soon"').apply(code=1)
