@@ -18,13 +18,14 @@ public enum TextFile {
         return try read(path)
     }
 
-    /// Throws, without quoting the text, if it names no file and does not start as a path does.
-    public static func checkSecretPath(_ text: String) throws(CLIError) {
+    /// Throws, without quoting the text, if it names no file and does not look like a path.
+    public static func checkSecretPath(_ text: String, of option: String? = nil) throws(CLIError) {
         guard !["/", "./", "../", "~/"].contains(where: text.hasPrefix),
+            ![".txt", ".pem", ".key", ".json", ".token"].contains(where: text.hasSuffix),
             (try? isReachable(text)) != true
         else { return }
         throw CLIError(
-            failure: "cannot read the file that should hold the password, token or key",
+            failure: "cannot read the file of \(option ?? "the password, token or key")",
             cause: "it is missing or out of reach; its name is not shown, in case it is the secret",
             fix: "save the secret in a file, and give that file's path"
         )

@@ -25,11 +25,11 @@ enum ParserMessage {
         let (command, path) =
             (try? CommandPath.check(words, under: Martlet.self)) ?? (Martlet.self, "martlet")
         // A surplus word is often a password, as in `user create NAME PASSWORD`.
-        let message = Martlet.message(for: error).replacing(
-            /(?s)^((?:\d+ u|U)nexpected arguments?).*/
-        ) {
-            $0.1
-        }
+        let message = Martlet.message(for: error)
+            .replacing(/(?s)^((?:\d+ u|U)nexpected arguments?).*/) { $0.1 }
+            .replacing(/(?s)'(.*)'( is invalid for '--user)/) {
+                "'\(Redaction.user(String($0.1)))'\($0.2)"
+            }
         func clause(_ text: some StringProtocol) -> String { Self.clause(text, keeping: words) }
         guard Martlet.exitCode(for: error) == .validationFailure else {
             return CLIError(

@@ -90,6 +90,7 @@ package struct ClientTLS {
         let authorities =
             isDirectory ? nil : try PEMFile.certificates(at: cacert, option: "--cacert")
         if let cert, let key {
+            try TextFile.checkSecretPath(key, of: "--key")
             let identity = try PEMFile.identity(
                 certificate: cert,
                 key: key,

@@ -68,7 +68,7 @@ struct ContextFields: ParsableArguments {
             guard var text = given[field] else { continue }
             if field.isPath, !text.isEmpty {
                 if [.passwordFile, .tokenFile, .key].contains(field) {
-                    try TextFile.checkSecretPath(text)
+                    try TextFile.checkSecretPath(text, of: "--\(field.rawValue)")
                 }
                 text = try store.absolute(text)
                 do throws(FileError) {

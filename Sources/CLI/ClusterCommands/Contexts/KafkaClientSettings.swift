@@ -31,7 +31,11 @@ struct KafkaClientSettings {
     private let path: String
 
     /// The settings without a meaning for a context, such as `acks`.
-    var unusedNames: [String] { file.entries.keys.sorted() }
+    ///
+    /// A name without a value is left out, because it may be a key in base64.
+    var unusedNames: [String] {
+        file.entries.filter { $0.value.value.contains { $0 != "=" } }.keys.sorted()
+    }
 
     init(
         path: String,
@@ -216,7 +220,7 @@ struct KafkaClientSettings {
             try file.take(name)
         }
         let words: Set<Substring> = ["ssl", "tls", "sasl", "security"]
-        let names = unusedNames.filter { name in
+        let names = file.entries.keys.sorted().filter { name in
             !name.hasPrefix("schema.registry.")
                 && !words.isDisjoint(with: name.lowercased().split { !$0.isLetter })
                 || Suggestion.nearest(to: name, among: ["security.protocol"]) != nil
