@@ -52,6 +52,10 @@ struct SettingsLayer {
         if hasAddresses, value.text.contains(/@(?![^,:]*=)/) {
             throw Address.hasCredentials(in: value.label)
         }
+        // Shorter text is no key or token.
+        if value.text.utf8.count >= 16, setting.name.contains(/(key|token|secret)-file$/) {
+            try TextFile.checkSecretPath(value.text, of: value.label)
+        }
         guard setting.arity != .list, let earlier = values[setting]?.first else {
             return values[setting, default: []].append(value)
         }
