@@ -77,6 +77,17 @@ import Testing
         #expect(node.shard.metadata?.tenancy.requiresAuthentication == false)
     }
 
+    @Test func authenticationStaysRequiredWhileADenyRuleNeedsIt() throws {
+        let secured = try SecuredNode()
+        for name in ["acme", "globex"] { secured.propose(.ownerDeleted(.tenant(name), at: 0)) }
+        let admin = try secured.client("admin")
+        var acl = Self.acl("bob")
+        (acl.resourceType, acl.isDeny) = ("keyspace", true)
+        #expect(try admin.call(.addACLs, AddACLsRequest(acls: [acl])).status == .ok)
+        let lifted = try admin.call(.setSecurity, SetSecurityRequest())
+        #expect(lifted.ending?.message.contains("deny rule") == true)
+    }
+
     @Test func aClusterAdminCannotRemoveItsOwnRights() throws {
         let secured = try SecuredNode()
         let (admin, deputy) = (try secured.client("admin"), try secured.client("deputy"))
