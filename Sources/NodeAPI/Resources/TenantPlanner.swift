@@ -259,6 +259,12 @@ public struct TenantPlanner {
         for acl in acls where known.insert(acl).inserted {
             add(.create, .acl, "\(acl)", [], .addACL(acl))
         }
+        // Deleting a user removes its allow rules, so those that the file keeps are added again.
+        let deleted = deletions.filter { $0.change.kind == .user }.map(\.change.name)
+        for acl in acls where acl.deny != true && deleted.contains(acl.user) {
+            add(.create, .acl, "\(acl)", [], .addACL(acl))
+            deletions.append(changes.removeLast())
+        }
         let wanted = Set(acls)
         for acl in current.acls ?? [] where !wanted.contains(acl) {
             let isLast = state.isOpen && !wanted.contains { $0.hasResource(of: acl) }

@@ -78,7 +78,10 @@ extension Controller {
     private mutating func purge(_ id: TrashID) -> MetadataDelta {
         guard let item = image.trash.items[key: id] else { return .refused(.notInTrash(id)) }
         image.trash.remove(id)
-        if let tenant = image.tenant(in: item) { return purge(tenant) }
+        if let tenant = image.tenant(in: item) {
+            recordDeletion(of: .tenant(tenant.name), at: item.deletion.time, in: .default)
+            return purge(tenant)
+        }
         return item.deletion.kind == .topic
             ? dropTopic(item.storedName) : dropKeyspace(item.storedName)
     }

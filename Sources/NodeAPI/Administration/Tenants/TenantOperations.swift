@@ -1,4 +1,5 @@
 internal import MartletController
+internal import MartletEnvironment
 internal import MartletGroups
 public import MartletKeyspaceModel
 internal import MartletModel
@@ -85,9 +86,10 @@ extension DeleteTenantRequest: AdminOperation {
     public func plan(in context: OperationContext) throws -> Plan<TenantSummary> {
         try context.requireClusterAdmin()
         let tenant = try context.tenant(name)
-        guard let record = context.trashRecord(.tenant, tenant.name), !tenant.isDefault else {
-            return context.plan(.tenantDeleted(tenant.name), of: tenant, [])
-        }
+        guard !tenant.isDefault else { throw OperationError(tenancy: .defaultTenant) }
+        let record =
+            context.trashRecord(.tenant, tenant.name)
+            ?? .ownerDeleted(.tenant(tenant.name), at: context.node.wallClock.milliseconds)
         let level = context.node.shard.controlPlane.cluster.commonLevel
         guard level >= .safeDefaults else {
             throw OperationError.needs(.safeDefaults, level: level)
