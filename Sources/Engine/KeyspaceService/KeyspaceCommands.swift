@@ -60,7 +60,7 @@ extension CommandKind {
     public static let changeRows = CommandKind(29)
 
     /// Returns a range to the values of an earlier revision.
-    public static let revert = CommandKind(30)
+    public static let revert = CommandKind(74)
 }
 
 extension KeyspaceCommand {
