@@ -51,7 +51,7 @@ struct Users: AsyncParsableCommand {
     struct SetPassword: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "password",
-            abstract: "Change a user's password. Existing connections stay open."
+            abstract: "Change a user's password, and end the logins that used the old one."
         )
 
         @Argument(help: "The user's name.")

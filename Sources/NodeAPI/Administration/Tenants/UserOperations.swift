@@ -53,6 +53,14 @@ extension DeleteUserRequest: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         let stored = try context.storedName(ofUser: name)
+        guard context.image.level ?? .newest >= .safeDefaults else {
+            throw OperationError(
+                .failedPrecondition,
+                "deleting a user needs feature level \(FeatureLevel.safeDefaults); finish the upgrade, and "
+                    + "until then end its access with 'martlet user password', 'martlet acl remove' and "
+                    + "'martlet user revoke'"
+            )
+        }
         let now = context.node.wallClock.milliseconds
         return Plan(.ownerDeleted(.user(stored), at: now), "user \(name)") { _, _ in }
     }
