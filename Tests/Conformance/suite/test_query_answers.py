@@ -165,7 +165,7 @@ def test_expressions_of_times_compare_correctly_or_fail(account, query):
         "time > 5 FROM (SELECT timestamp time FROM w)",
         "(" * 90 + "time" + ")" * 90 + " > '2' FROM w WHERE time > '' AND time >= '2026'",
         "timestamp / 1000 > strftime('%s', '2026-01-01') FROM w",
-        "'2025-01-01' < time = 1 AND +time > '2025-01-01' AND coalesce(time, 0) != 0 FROM w",
+        "'2025-01-01' < time = 1 AND +time > '2025-01-01' AND coalesce(time, '') != '' FROM w",
         "time > '[\"2025-01-01\"]' ->> -1 AND time IS NOT NULL FROM w",
         "count(*) FROM w a JOIN w b ON a.timestamp > b.value->>'ms' LEFT JOIN w c USING (key);",
         "DISTINCT value->>'ms' < timestamp late FROM w ORDER BY timestamp > value->>'ms' DESC NULLS LAST",

@@ -105,12 +105,15 @@ MISTAKES += ["strftime('%H', {x}) >= 22", "strftime('%w', {x}) IN (1, 3, 5)", "s
 MISTAKES += ["CASE strftime('%m', {x}) WHEN 3 THEN 1 END", "timestamp > unixepoch({x})", "{x} > 2026-03-31"]
 MISTAKES += ["(SELECT max({x}) - min({x}) FROM orders GROUP BY date({x}))", "substr(time, 12, 2) > 9"]
 MISTAKES += ["(SELECT count(*) OVER (ORDER BY {x} DESC RANGE 3600 PRECEDING) FROM orders)"]
+MISTAKES += ["iif(offset % 2, {x}, offset) = 4", "coalesce({x}, 0) != 0", "max({x}, 'n/a')"]
+MISTAKES += ["(SELECT max(v) FROM (SELECT {x} v FROM orders UNION ALL SELECT offset FROM orders))"]
+MISTAKES += ["(SELECT {x} FROM orders UNION SELECT 'none' ORDER BY 1)"]
 
 RIGHT = [
     f"SELECT key, {column} FROM orders"
     for column in (
-        *("coalesce({x}, 0) != 0", "{x} NOT IN ('', 'n/a', '0000-00-00')", "{x} < '9999-99-99'"),
-        *("{x} >= '2026-04'", "{x} > '2026'", "date({x}) <= '2026-03-31~'", "substr({x}, 1, 4) + 1"),
+        *("coalesce({x}, '') != ''", "{x} NOT IN ('', 'n/a', '0000-00-00')", "{x} < '9999-99-99'"),
+        *("{x} >= '2026-04'", "{x} > '2026'", "date({x}) <= '2026-03-31~'", "substr(time, 1, 4) + 1"),
         *("substr({x}, 1, 7) = '2026-03'", "substr({x}, 12, 2) >= '22'", "strftime('%H', {x}) + 0 > 9"),
         *("strftime('%s', {x}) - strftime('%s', time)", "timestamp > strftime('%s', {x}) * 1000"),
         *("julianday({x}) - julianday('2026-03-30') > 1", "strftime('%Y-%W', {x}) < '2026-45'"),
@@ -120,7 +123,7 @@ RIGHT = [
         *("coalesce(date(key || '/1'), 'none')", "date(key || '-1') IS key", "length({x}) > 5"),
         *("iif(typeof(value ->> '$.paid') = 'integer', value ->> '$.paid' > 5, 0)", "{x} || 'x'"),
         "CASE WHEN offset < 0 THEN date(value ->> '$.due' / 1000, 'unixepoch') ELSE value ->> '$.due' END",
-        *("iif(offset % 2, {x}, offset) = 4", "lag({x}, 1, 0) OVER (ORDER BY offset) = 0"),
+        "lag({x}, 1, '') OVER (ORDER BY offset) = ''",
         *("unixepoch({x}) - unixepoch(lag({x}) OVER (ORDER BY {x})) > 3600", "ntile(4) OVER (ORDER BY {x})"),
         "sum(offset) OVER (ORDER BY unixepoch({x}) RANGE 7200 PRECEDING) > 9",
         *("min({x}) OVER (ORDER BY offset ROWS 2 PRECEDING)", "json_array({x}, json_extract(value, '$'))"),
@@ -133,14 +136,10 @@ RIGHT = [
 RIGHT += [
     "SELECT date({x}) d, count(*), sum(offset) FROM orders GROUP BY d HAVING count(*) > 5 ORDER BY 3 DESC",
     "SELECT key, max({x}), avg(timestamp) > 5 FROM orders",
-    "SELECT v > 5 FROM (SELECT 1 k, {x} v FROM orders UNION ALL SELECT 2, offset FROM orders LIMIT 99) "
-    "WHERE k = 2",
-    "WITH c(k, v) AS (VALUES (2, 7), (1, '2026-03-30')) SELECT v + 1 FROM c WHERE k = 2",
     "WITH RECURSIVE date(d) AS (SELECT '2026-03-29' UNION SELECT date(d, '+1 day') FROM date "
     "WHERE d < '2026-04-03') SELECT d, count(key) FROM date LEFT JOIN orders ON date({x}) = d GROUP BY d",
     "SELECT count(*) '2026-03-30', sum({x} >= '2026-04-01') AS '2026-04-01' FROM orders",
-    'SELECT "{x}" FROM (SELECT {x} FROM orders)',
-    "SELECT {x} FROM orders UNION SELECT 'none' ORDER BY {x};",
+    "SELECT {x} FROM orders UNION SELECT '9999-12-31' ORDER BY {x};",
     "SELECT DISTINCT date({x}), offset % 2 FROM orders ORDER BY 2, 1 LIMIT 3",
 ]
 
@@ -279,7 +278,7 @@ def test_generated_time_questions_match_duckdb(query):
 @pytest.mark.long
 def test_generated_mistakes_show_the_right_form(query):
     for mistake, x in itertools.product(MISTAKES, SUBJECTS):
-        sql = f"SELECT count(*) FROM orders WHERE {spell(0, mistake, x=x)}"
+        sql = f"SELECT count(*) FROM orders WHERE length({spell(0, mistake, x=x)})"
         with pytest.raises(APIError) as caught:
             pytest.fail(f"{sql}: {query(sql)}")
         assert re.search(r"(write|as in).*time\(", str(caught.value)), sql
@@ -317,19 +316,24 @@ def expression(rng, depth):
 
 
 @pytest.mark.long
-def test_expressions_without_times_match_plain_sqlite(query):
-    rng, peer = random.Random(1), sqlite3.connect(":memory:")
+def test_expressions_without_times_match_plain_sqlite_or_mix_types(query):
+    rng, peer, answered = random.Random(1), sqlite3.connect(":memory:"), 0
     table = (
         "WITH o AS (SELECT CAST(column1 AS INT) n, CAST(column1 AS TEXT) s, column1 COLLATE_ c, column1 key, "
         "json_array(column1) ->> 0 j FROM (VALUES (2), ('2'), ('A'), (10), (NULL))) "
     )
-    for _ in range(400):
+    for _ in range(1600):
         sql = table.replace("COLLATE_", rng.choice(["", "COLLATE NOCASE"])) + "SELECT 1"
-        sql += "".join(f", quote({expression(rng, 3)})" for _ in range(4)) + " FROM o"
+        sql += f", quote({expression(rng, 3)}) FROM o"
         try:
             expected = [list(row) for row in peer.execute(sql)]
         except sqlite3.OperationalError as error:
             # Precedence can pair a row with a single value.
             assert re.search("row value|sub-select", str(error)), sql
             continue
-        assert query(sql) == expected, sql
+        try:
+            assert query(sql) == expected, sql
+            answered += 1
+        except APIError as error:
+            assert re.search("(compared with|used as).* a number", str(error)), sql
+    assert answered > 500

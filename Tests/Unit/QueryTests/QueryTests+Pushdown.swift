@@ -93,13 +93,13 @@ extension QueryTests {
         cluster.logs["t"] = (0..<2).map { partition in
             (0..<24).map { .init(timestamp: Int64(($0 * 7 + partition) % 13) * 250 - 1) }
         }
-        let numbers = ["1", "10.5", "-1", "'7'", "NULL", "1e300", "-9223372036854775808", "x'01'"]
+        let numbers = ["1", "10.5", "-1", "'7'", "NULL", "1e300", "-9223372036854775808"]
         let times = [
             "'1970-01-01 00:00:01.249'", "'1970-01-01 00:00:01'", "'1970'", "''", "'2'",
             "'1970-01-01T01:00:01.249+01'", "'1970-01-01 00:00:01' COLLATE BINARY",
         ]
         let operands = [
-            ("partition", ["0", "0.5", "'a'"]), ("offset", numbers),
+            ("partition", ["0", "0.5", "'1'"]), ("offset", numbers),
             ("timestamp", ["999", "999.5", "-1", "9223372036854775807"]), ("time", times),
         ]
         for condition in conditions(operands) + ["time LIKE '1970-01-01 00:00:01%'"] {
@@ -118,12 +118,12 @@ extension QueryTests {
         ] {
             cluster.keys[key] = "v"
         }
-        let values = ["'/a'", "''", "5", "'5'", "NULL", "x'2f'", "'/a' COLLATE NOCASE", "'é'"]
+        let values = ["'/a'", "''", "'5'", "NULL", "'/a' COLLATE NOCASE", "'é'"]
         let patterns = [
             "LIKE '/a%'", "LIKE '/_/%'", "LIKE ''", "LIKE '5%'", "GLOB '/[ab]*'", "GLOB 'é*'",
             "NOT LIKE '/a%'",
         ]
-        for condition in conditions([("key", values)]) + patterns.map({ "key " + $0 }) {
+        for condition in conditions([("key", values)]) + (patterns + ["= 5"]).map({ "key " + $0 }) {
             try await expectSameRowsAsACopy(of: "keys", "key, value", where: condition)
         }
     }

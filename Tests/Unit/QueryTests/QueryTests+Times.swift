@@ -19,14 +19,22 @@ extension QueryTests {
         }
     }
 
-    @Test func digitsThatMeetATimestampAreANumberAndKeepTheirOutput() async throws {
-        cluster.logs["t"] = [[.init(value: #"{"ms":"900"}"#, timestamp: 2_000)]]
-        let sql = """
-            SELECT value ->> 'ms', strftime('%s', time) FROM t WHERE timestamp - 5 > value ->> 'ms'
-            AND timestamp / 100 > strftime('%s', time) AND +timestamp > '1000' AND +timestamp > ?
-            """
-        let rows = try await cluster.run(Query(sql, parameters: ["1500"])).rows
-        #expect(rows == [["900", "2"]])
+    @Test func secondsAsTextAreANumberOnlyIfTheyAreComparedWithOne() async throws {
+        cluster.logs["t"] = [[.init(timestamp: 2_000)]]
+        let sql = "SELECT strftime('%s', time) FROM t"
+        #expect(try await cluster.rows(sql) == [["2"]])
+        #expect(
+            try await cluster.rows(sql + " WHERE timestamp / 100 > strftime('%s', time)") == [[2]]
+        )
+    }
+
+    @Test func aParameterHasTheTypeOfItsValue() async throws {
+        cluster.addNumbers(count: 3)
+        let sql = "SELECT offset FROM t WHERE value ->> 'n' > ?"
+        #expect(try await cluster.run(Query(sql, parameters: [1])).rows == [[2]])
+        await #expect(throws: QueryError.self) {
+            try await cluster.run(Query(sql, parameters: ["1"]))
+        }
     }
 
     @Test func keysKeepTheOrderOfTheirBytes() async throws {

@@ -78,14 +78,15 @@ import Testing
         #expect(cluster.ranges.map(\.revision) == [0, next, next])
     }
 
-    @Test func recordsThatExpireDuringAQueryAreCounted() async throws {
+    @Test func retentionMayMoveTheStartOfAScanButLeavesNoGap() async throws {
         cluster.addNumbers(count: 40)
         cluster.beforeRead = { [unowned cluster] in
-            if cluster.fetchCount == 1 { cluster.startOffset = 25 }
+            cluster.startOffset = cluster.fetchCount < 5 ? 15 : 30
         }
         let result = try await cluster.run(Query("SELECT count(*) FROM t"))
         #expect(result.rows == [[25]])
         #expect(result.statistics.expiredOffsets == 15)
+        #expect(try await cluster.error("SELECT count(*) FROM t")?.code == .failed)
     }
 
     @Test func parametersAreBoundAndCounted() async throws {

@@ -106,10 +106,6 @@ struct QueryCommand: AsyncParsableCommand {
     }
 
     private func report(_ statistics: QueryStatistics, after duration: Duration) {
-        if statistics.expiredOffsets > 0 {
-            let offsets = Count.of(Int(statistics.expiredOffsets), "offset")
-            Output.warn("retention deleted \(offsets) before the query could read them")
-        }
         if statistics.undecodedValues > 0 {
             let values = Count.of(statistics.undecodedValues, "value")
             Output.warn(

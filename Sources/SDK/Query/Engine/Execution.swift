@@ -13,7 +13,6 @@ struct Execution {
         do {
             try Execution(session).run()
         } catch is QuerySession.Stopped {
-            try session.times.verify()
             return session.statistics
         } catch let error as SQLiteError {
             throw explain(error, as: .invalidQuery, session)
@@ -26,7 +25,12 @@ struct Execution {
         database = try Sandbox.open(limits: session.query.limits, session.channel)
         try JSONFunctions.install(in: database, session)
         try TimeCollation.install(in: database)
-        dateFunctions = try DateFunctions(in: database, session.times, session.query.limits)
+        for name in [Marks.numberFunction, Marks.integerFunction] {
+            try database.defineFunction(name, argumentCount: 1) {
+                try $0[0].asNumber(isInteger: name == Marks.integerFunction)
+            }
+        }
+        dateFunctions = try DateFunctions(in: database, session.types, session.query.limits)
         try TableModule.register(TopicTable(name: nil, session), as: "topic", in: database)
         try TableModule.register(KeyTable(isNamed: true, session), as: "keyspace", in: database)
         try TableModule.register(KeyTable(isNamed: false, session), as: "keys", in: database)
@@ -46,45 +50,45 @@ struct Execution {
             )
         }
         let values = parameters.map(\.sqlValue)
-        let statement = try prepareForTimes(values) ?? original
-        try statement.bind(values.map { session.times.convert($0, from: .constant($0)) })
+        let statement = try prepareChecked(values)
+        try statement?.bind(values)
         do {
             let rowBytesMax = session.query.limits?.valueBytesMax ?? .max
-            while let row = try statement.next(bytesMax: rowBytesMax) {
-                try session.emit(session.times.restored(row))
+            while let row = try statement?.next(bytesMax: rowBytesMax) {
+                try session.emit(row)
             }
         } catch let error as SQLiteError {
             throw Self.explain(error, as: .failed, session)
         }
-        try session.times.verify()
         try session.flush(evenIfEmpty: session.statistics.rows == 0)
     }
 
-    /// Checks the statement's uses of times, and prepares it with their collation, unless SQLite rejects that.
-    private func prepareForTimes(_ parameters: [SQLValue]) throws -> Statement? {
+    /// Prepares the statement with its marks, and starts the checks of its types.
+    private func prepareChecked(_ parameters: [SQLValue]) throws -> Statement? {
         database.limit(SQLITE_LIMIT_SQL_LENGTH, to: .max)
-        let marks = try TimeMarks(session.query.sql)
-        if !marks.isExplain {
-            let flow = ValueFlow(
-                try Program(of: marks.unmarked, in: database),
-                parameters,
-                database
-            )
-            try session.times.start(flow.uses, hasBranches: marks.hasBranches)
+        let plain = try Marks(session.query.sql)
+        var numbered = plain
+        numbered.numberPaths()
+        let hasTimeParameter = parameters.contains { ValueKind($0) == .time }
+        func prepare(_ marks: Marks) throws -> Statement? {
+            let sql = marks.executed(marksParameters: hasTimeParameter)
+            let statement = try Statement(sql, in: database)
+            if marks.isExplain { return statement }
+            let program = try Program(of: marks.analyzed, in: database)
+            let flow = try ValueFlow(program, parameters, database)
+            try session.types.start(flow.uses, marks)
             dateFunctions.adapt(to: flow)
+            return statement
         }
-        let hasTimeParameter = parameters.contains { TimeKind($0) == .time }
-        // A mark renames a subquery's column that has no alias, to which the statement may refer.
-        for marksData in [true, false] {
-            let sql = marks.sql(marksData: marksData, marksParameters: hasTimeParameter) {
-                session.times.convert($0, from: .constant($0))
-            }
-            if case .success(let statement) = Result(catching: { try Statement(sql, in: database) })
-            {
-                return statement
-            }
+        do {
+            return try prepare(numbered)
+        } catch let error as SQLiteError where error.message.hasPrefix("no such column") {
+            // A mark renames a subquery's column that has no alias.
+            throw QueryError(.invalidQuery, error.message, hint: "name the column with AS")
+        } catch is SQLiteError {
+            // The `ORDER BY` of a `UNION` must repeat a column exactly.
+            return try prepare(plain)
         }
-        return nil
     }
 
     /// Prepares the statement, and adds a table for each topic that SQLite reports as missing.

@@ -11,13 +11,14 @@ final class QuerySession {
 
     let query: Query
     let channel: QueryChannel
-    let times = TimeChecks()
+    let types = TypeChecks()
     var statistics = QueryStatistics()
 
     /// Where the last value came from, which tells the user near which row a query failed.
     var lastValueOrigin: ValueOrigin?
 
     private var extents: [String: [Int32: Range<Int64>]] = [:]
+    private var lowestFetched: [TopicPartition: Int64] = [:]
     private var revisions: [String?: Int64] = [:]
     private var decoders: [Int32: SchemaDecoder?] = [:]
     private var decoderBytes = 0
@@ -51,7 +52,7 @@ final class QuerySession {
         try call { .offsets(query, topic: topic, $0) }
     }
 
-    /// Fetches the next page, and skips the offsets that retention has deleted meanwhile.
+    /// Fetches the next page; it skips what retention has deleted, unless that would leave a gap.
     func fetch(
         _ partition: TopicPartition,
         _ range: Range<Int64>,
@@ -61,15 +62,16 @@ final class QuerySession {
     {
         let offset = range.lowerBound
         if let page = try call({ .fetch(partition, offset: offset, bytesMax: bytesMax, $0) }) {
+            lowestFetched[partition] = min(lowestFetched[partition] ?? offset, offset)
             try count(bytes: page.byteCount)
             return page
         }
         let start = try offsets(of: .start, in: partition.topic)[partition.index] ?? 0
-        guard start > offset else {
+        guard start > offset, start <= lowestFetched[partition] ?? start else {
             throw QueryError(
                 .failed,
                 "partition \(partition.index) of '\(partition.topic)' no longer has offset \(offset)",
-                hint: "run the query again if the topic was recreated"
+                hint: "run the query again; if retention overtakes it, start at a later time"
             )
         }
         let expired = min(start, range.upperBound) - offset
@@ -128,6 +130,7 @@ final class QuerySession {
 
     /// Passes on the pending rows; `evenIfEmpty` tells the caller the columns of an empty result.
     func flush(evenIfEmpty: Bool = false) throws {
+        try types.verify()
         guard evenIfEmpty || !pendingRows.isEmpty else { return }
         let rows = QueryRows(columns: columns, rows: pendingRows)
         (pendingRows, pendingBytes) = ([], 0)

@@ -78,10 +78,12 @@ final class JSONFunctions {
             .integer(try arguments[0].text.flatMap(parse) == nil ? 0 : 1)
         }
         try define("->", 2) { try JSONPath.find($1[0].value, in: $0.root).map($0.json) }
-        try define("->>", 2) { [session] document, further in
-            let path = further[0].value
-            return try JSONPath.find(path, in: document.root).map {
-                SQLResult(value: session.times.read(try document.value($0).value, at: path))
+        try define("->>", 2) { [types = session.types] document, further in
+            let marked = further[0].value
+            return try JSONPath.find(types.path(marked), in: document.root).map {
+                let value = try document.value($0).value
+                types.note(value, at: marked)
+                return SQLResult(value: value)
             }
         }
         try define("json_type", 1, 2) { document, further in
@@ -97,12 +99,9 @@ final class JSONFunctions {
         try define(prefix, 1) { document, _ in try document.json(document.root) }
         try define(prefix + "_extract", -1) { [self] in try extract($1, from: $0) }
         try define(prefix + "_extract", 2) { [self] document, paths in
-            try extract(paths, from: document).map {
-                SQLResult(
-                    value: session.times.read($0.value, at: paths[0].value),
-                    isJSON: $0.isJSON
-                )
-            }
+            let result = try extract(paths, from: document)
+            session.types.note(result?.value ?? .null, at: paths[0].value)
+            return result
         }
         try define(prefix + "_remove", -1) { [self] document, paths in
             var root: JSONValue? = document.root
@@ -123,7 +122,9 @@ final class JSONFunctions {
     }
 
     private func extract(_ paths: [SQLResult], from document: JSONDocument) throws -> SQLResult? {
-        let parts = try paths.map { try Self.find($0, in: document) }
+        let parts = try paths.map {
+            try Self.find(SQLResult(value: session.types.path($0.value)), in: document)
+        }
         guard parts.count > 1 else { return try parts.first?.map(document.value) }
         var byteCount = 0
         for case let part? in parts {

@@ -19,7 +19,7 @@ final class JSONTable: VirtualTable {
     let isRemote = false
 
     fileprivate let isRecursive: Bool
-    fileprivate let session: QuerySession
+    let session: QuerySession
     fileprivate let functions: JSONFunctions
 
     init(isRecursive: Bool, _ session: QuerySession, _ functions: JSONFunctions) {

@@ -11,6 +11,21 @@ struct Program {
         /// The function that it calls; `p4` is its name and number of arguments, as in `substr(3)`.
         var function: String { String(p4.text.prefix { $0 != "(" }) }
 
+        /// Whether it reads the registers `p1` and `p2` as numbers, and writes one to `p3`.
+        var isArithmetic: Bool { Self.arithmetic.contains(opcode) }
+
+        private static let arithmetic: Set = [
+            "Add", "Subtract", "Multiply", "Divide", "Remainder", "And", "Or", "BitAnd", "BitOr",
+            "ShiftLeft", "ShiftRight",
+        ]
+
+        /// For each key of a sorter or index, listed as in `k(2,B,-N.B)`, whether `NULL` is its largest value.
+        var sortKeys: [Bool] {
+            p4.text.split(separator: ",", omittingEmptySubsequences: false).dropFirst().map {
+                $0.hasPrefix("N.") || $0.hasPrefix("-N.")
+            }
+        }
+
         /// The registers that get a value.
         fileprivate var outputs: Range<Int>? {
             switch opcode {
@@ -22,11 +37,8 @@ struct Program {
                 "Not", "BitNot", "IsTrue", "ZeroOrNull", "Rowid", "IdxRowid", "NewRowid",
                 "Sequence", "Count", "RowData", "SorterData", "BeginSubrtn", "OffsetLimit":
                 p2..<p2 + 1
-            case "Column", "VColumn", "Function", "MakeRecord", "AggValue", "Concat", "Add",
-                "Subtract", "Multiply", "Divide", "Remainder", "And", "Or", "BitAnd", "BitOr",
-                "ShiftLeft", "ShiftRight":
-                p3..<p3 + 1
-            default: nil
+            case "Column", "VColumn", "Function", "MakeRecord", "AggValue", "Concat": p3..<p3 + 1
+            default: isArithmetic ? p3..<p3 + 1 : nil
             }
         }
 
@@ -45,8 +57,8 @@ struct Program {
 
     let instructions: [Instruction]
 
-    /// By address, the jumps that lead to it.
-    private var jumps: [Int: [Int]] = [:]
+    /// By address, the instructions that can run before it.
+    private var predecessors: [Int: [Int]] = [:]
     private var allWriters: [Int: [Int]] = [:]
 
     /// Bounds the searches, which cannot be interrupted.
@@ -62,17 +74,36 @@ struct Program {
             )
         }
         self.instructions = instructions
-        var yields: [Int: [Int]] = [:]
+        // By the register of a subroutine or coroutine, where it starts and hands back control.
+        var (starts, exits, bodies) = ([Int: Int](), [Int: [Int]](), Set<Int>())
+        var calls: [Int] = []
         for (address, step) in instructions.enumerated() {
-            for target in step.targets { jumps[target, default: []].append(address) }
+            var fallsThrough = true
+            switch step.opcode {
+            case "InitCoroutine" where starts[step.p1] == nil:
+                starts[step.p1] = step.p3
+                bodies.insert(step.p1)
+            case "EndCoroutine":
+                bodies.remove(step.p1)
+                fallsThrough = false
+            case "Yield" where bodies.contains(step.p1), "Return":
+                exits[step.p1, default: []].append(address)
+            case "Yield", "Gosub":
+                calls.append(address)
+                fallsThrough = step.opcode == "Gosub"
+            default: fallsThrough = step.opcode != "Goto"
+            }
+            for next in step.targets + (fallsThrough ? [address + 1] : []) {
+                predecessors[next, default: []].append(address)
+            }
             for register in step.outputs ?? 0..<0 {
                 allWriters[register, default: []].append(address)
             }
-            // The code after a coroutine sees the registers of each row that it has yielded.
-            if step.opcode == "Yield" { yields[step.p1, default: []].append(address) }
-            if step.opcode == "EndCoroutine" {
-                jumps[address, default: []] += yields[step.p1] ?? []
-            }
+        }
+        for address in calls {
+            let register = instructions[address].p1
+            predecessors[address + 1, default: []] += exits[register] ?? []
+            if let start = starts[register] { predecessors[start, default: []].append(address) }
         }
     }
 
@@ -81,12 +112,16 @@ struct Program {
         let all = allWriters[register] ?? []
         guard all.count > 1 else { return all }
         var (found, seen, pending) = ([Int](), Set<Int>(), [address])
+        // The subroutines that the search has entered at their end, and so must not leave for other callers.
+        var returned: Set<Int> = []
         while let next = pending.popLast() {
-            let fallsThrough = next > 0 && instructions[next - 1].opcode != "Goto"
-            for before in jumps[next, default: []] + (fallsThrough ? [next - 1] : []) {
+            for before in predecessors[next, default: []] {
                 guard spend(1) else { return nil }
+                let step = instructions[before]
+                if step.opcode == "Return" { returned.insert(step.p1) }
+                if step.opcode == "Gosub", step.p2 == next, returned.contains(step.p1) { continue }
                 guard seen.insert(before).inserted else { continue }
-                let isWriter = instructions[before].outputs?.contains(register) == true
+                let isWriter = step.outputs?.contains(register) == true
                 if isWriter { found.append(before) } else { pending.append(before) }
             }
         }

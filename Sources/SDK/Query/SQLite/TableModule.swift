@@ -17,6 +17,7 @@ final class TableModule {
     ]
 
     private let table: any VirtualTable
+    private let origins: [Origin]
     private unowned let database: Database
     private let methods = UnsafeMutablePointer<sqlite3_module>.allocate(capacity: 1)
 
@@ -25,6 +26,7 @@ final class TableModule {
 
     private init(_ table: any VirtualTable, _ database: Database) {
         self.table = table
+        origins = table.columns.indices.map(table.origin)
         self.database = database
         var module = sqlite3_module()
         Self.addTableMethods(to: &module)
@@ -137,8 +139,11 @@ final class TableModule {
         methods.xNext = { Scan.at($0).run { try $0.advance() } }
         methods.xEof = { Scan.at($0).cursor.isAtEnd ? 1 : 0 }
         methods.xColumn = { cursor, context, column in
-            Scan.at(cursor).run {
+            let scan = Scan.at(cursor)
+            return scan.run {
                 let value = try $0.value(ofColumn: Int(column))
+                let origin = scan.module.origins[Int(column)]
+                if origin.isData { scan.module.table.session.types.note(value, from: origin) }
                 SQLResult(value: value, isJSON: $0.isJSON(column: Int(column))).setAsResult(
                     of: context
                 )

@@ -51,12 +51,17 @@ struct ColumnDefinition {
 
     /// Whether `SELECT *` omits the column.
     var isHidden = false
+
+    /// What its values are, if `type` does not say it all.
+    var kind: ValueKind?
 }
 
 /// A read-only table whose rows come from Swift.
 ///
 /// SQLite checks every constraint again, so a cursor may return more rows than match, but never fewer.
 protocol VirtualTable: AnyObject {
+    var session: QuerySession { get }
+
     /// The columns; the first is hidden and holds the topic, keyspace or document.
     var columns: [ColumnDefinition] { get }
 
@@ -73,6 +78,16 @@ protocol VirtualTable: AnyObject {
     func selectivity(of constraint: Constraint) -> Double?
 
     func makeCursor() -> any TableCursor
+}
+
+extension VirtualTable {
+    /// A column whose type is not plainly declared, such as `value`, has the kinds that the query reads.
+    func origin(ofColumn index: Int) -> Origin {
+        let column = columns[index]
+        let declared: [String: ValueKind] = ["INTEGER": .number, "TEXT": .text, "BLOB": .blob]
+        return (column.kind ?? declared[column.type]).map(Origin.computed)
+            ?? .column(ObjectIdentifier(self), name: column.name)
+    }
 }
 
 /// A position in a virtual table.

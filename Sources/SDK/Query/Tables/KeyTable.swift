@@ -26,7 +26,7 @@ final class KeyTable: VirtualTable {
     let argumentCount: Int
     let isRemote = true
 
-    private let session: QuerySession
+    let session: QuerySession
 
     /// Creates the function `keyspace('NAME')`, or else the table of the selected keyspace.
     init(isNamed: Bool, _ session: QuerySession) {

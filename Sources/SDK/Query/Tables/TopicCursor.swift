@@ -146,7 +146,7 @@ final class TopicCursor: TableCursor {
         case .time: return timeText.text(of: record.timestamp).map { .text($0) } ?? .null
         case .timestamp:
             // As seconds, this would be after the year 5000.
-            if record.timestamp > 100_000_000_000 { session.times.hasReadMilliseconds = true }
+            if record.timestamp > 100_000_000_000 { session.types.hasReadMilliseconds = true }
             return .integer(record.timestamp)
         case .key:
             let key = try decodedKey ?? decoded(record.key, isKey: true)

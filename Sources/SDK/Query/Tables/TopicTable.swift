@@ -11,23 +11,15 @@ final class TopicTable: VirtualTable {
             case .topic: .init(name: "topic", type: "TEXT", isHidden: true)
             case .partition: .init(name: "partition", type: "INTEGER")
             case .offset: .init(name: "offset", type: "INTEGER")
-            case .time: .init(name: "time", type: "TEXT COLLATE \(TimeCollation.name)")
+            case .time: .init(name: "time", type: "TEXT COLLATE \(TimeCollation.name)", kind: .time)
             case .key: .init(name: "key", type: "TEXT")
             case .value: .init(name: "value", type: "TEXT COLLATE \(TimeCollation.name)")
             case .headers: .init(name: "headers", type: "TEXT")
-            case .timestamp: .init(name: "timestamp", type: "INTEGER", isHidden: true)
+            case .timestamp:
+                .init(name: "timestamp", type: "INTEGER", isHidden: true, kind: .milliseconds)
             case .schemaID: .init(name: "schema_id", type: "INTEGER", isHidden: true)
             case .keyBytes: .init(name: "raw_key", type: "BLOB", isHidden: true)
             case .valueBytes: .init(name: "raw_value", type: "BLOB", isHidden: true)
-            }
-        }
-
-        var kind: TimeKind {
-            switch self {
-            case .time: .time
-            case .timestamp: .milliseconds
-            case .partition, .offset: .number
-            default: .unknown
             }
         }
     }
@@ -37,7 +29,7 @@ final class TopicTable: VirtualTable {
     let isRemote = true
 
     private let name: String?
-    private let session: QuerySession
+    let session: QuerySession
 
     /// Creates the table of one topic, or for nil the function `topic('NAME')`.
     init(name: String?, _ session: QuerySession) {
@@ -88,7 +80,7 @@ struct TopicBounds {
         throws
     {
         if case .text(let text) = value, Double(text.text) == nil {
-            throw TimeMistake.timeAndNumber.error(value.excerpt)
+            throw Mistake.timeAndNumber.error(value.excerpt)
         }
         times.narrow(comparison, value)
     }
@@ -96,13 +88,13 @@ struct TopicBounds {
     private mutating func narrowTime(_ constraint: Constraint, _ value: SQLValue) throws {
         let comparison = constraint.comparison
         guard value != .null else { return times.narrow(comparison, value) }
-        guard case .text(let text) = value else { throw TimeMistake.timeAndNumber.error() }
+        guard case .text(let text) = value else { throw Mistake.timeAndNumber.error() }
         // For `(offset, time) IN (...)`, SQLite reports the first column's collation. Equal bytes are
         // also equal times.
         let ordersTimes = constraint.ordersTimes || comparison == .equal
         let mistake =
             ordersTimes
-            ? TimeKind.time.mistake(with: TimeKind(value), isOrdered: comparison != .equal)
+            ? ValueKind.time.mistake(withFormat: ValueKind(value), isOrdered: comparison != .equal)
             : Self.isPrefixOfTime(text) ? nil : .pattern
         if let mistake { throw mistake.error(value.excerpt) }
         func order(_ time: ByteSlice) -> Int {

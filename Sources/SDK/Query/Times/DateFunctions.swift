@@ -23,7 +23,7 @@ final class DateFunctions {
     /// The same for the whole query.
     private var now = SQLValue.null
 
-    init(in database: Database, _ checks: TimeChecks, _ limits: QueryLimits?) throws {
+    init(in database: Database, _ checks: TypeChecks, _ limits: QueryLimits?) throws {
         originals = try Database()
         originals.limit(SQLITE_LIMIT_LENGTH, to: limits?.valueBytesMax ?? .max)
         now = try original("strftime", [.text("%Y-%m-%d %H:%M:%fZ")])
@@ -39,7 +39,8 @@ final class DateFunctions {
             guard let format = arguments.first, let text = format.text else { return .null }
             guard text.array.contains(UInt8(ascii: "%")) else { throw Self.invalid(format: format) }
             let result = try self.call("strftime", [format], Array(arguments[1...]))
-            return text == "%s" ? checks.convert(result, from: .epochText) : result
+            return text == "%s" && checks.isEpochNumeric
+                ? try result.asNumber(isInteger: true) : result
         }
     }
 
@@ -81,7 +82,7 @@ final class DateFunctions {
         }
         let result = try original(name, format + applied)
         guard result == .null else { return result }
-        let timeCount = hasUnit && TimeKind(value) != .time ? 2 : 1
+        let timeCount = hasUnit && ValueKind(value) != .time ? 2 : 1
         for count in timeCount...applied.count
         where try original("julianday", Array(applied[..<count])) == .null {
             if count == timeCount { return try self.result(forInvalid: value) }
@@ -116,7 +117,7 @@ final class DateFunctions {
     private func result(forInvalid value: SQLValue) throws -> SQLValue {
         let isPlaceholder = value.text?.array.contains { $0.isDecimalDigit && $0 != 0x30 } != true
         if constants.contains(value)
-            ? TimeKind(value) == .unknown : isPlaceholder || allowsInvalidData
+            ? ValueKind(value) == .bound : isPlaceholder || allowsInvalidData
         {
             return .null
         }

@@ -79,8 +79,6 @@ function resultView(result) {
     result.undecoded_values > 0 && notice("warn",
       `${plural(result.undecoded_values, "value")} stayed as bytes, so conditions may have missed them: ` +
       "the schema in their header is unknown or does not match."),
-    result.expired_offsets > 0 && notice("warn",
-      `Retention deleted ${plural(result.expired_offsets, "offset")} before the query could read them.`),
     h("div.pager", h("p.muted", { role: "status" }, summary),
       rows.length > 0 && button("Download", download, { icon: "download" })),
     table({
