@@ -64,7 +64,7 @@ public final class ClusterSimulation {
             registrations, PlacementWorkload(host), TenancyWorkload(cluster), tiering,
             QueueWorkload(clientNetwork, monitor: monitors.streams),
             LockServiceWorkload(clientNetwork, monitors: monitors),
-            TenantsWorkload(clientNetwork),
+            TenantsWorkload(clientNetwork), RevertWorkload(clientNetwork, monitors: monitors),
             DamageSweep(host), SleepingLeaseWorkload(host),
             TimestampWorkload(clientNetwork, monitor: monitors.streams),
             SalvageWorkload(clientNetwork, monitor: monitors.streams, tiering: tiering),

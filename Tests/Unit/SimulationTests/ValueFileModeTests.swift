@@ -5,7 +5,7 @@ import Testing
     @Test func runsWithValueFilesPassAndReachTheirProbes() {
         var missed: [CoverageProbe] = [
             .valueFileFlushed, .valueFileCleaned, .valueFileDeleted, .valueRead, .commandOffloaded,
-            .storedValuesCompared, .erasedValuesSearched,
+            .storedValuesCompared, .erasedValuesSearched, .keysReverted,
         ]
         for seed: UInt64 in 1...12 where !missed.isEmpty {
             let options = SimulationMode.values.options(seed: seed, erases: true)

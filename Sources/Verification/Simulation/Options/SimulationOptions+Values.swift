@@ -23,7 +23,7 @@ extension SimulationOptions {
         (keyspaces, clients, watchers) = (random.pick([1, 1, 1, 2]), 3, 2)
         (clientPause, clientTimeout) = (15_000_000, 100_000_000)
         faultPause = random.pick([80_000_000, 250_000_000])
-        journalFileBytes = 65_536
+        (journalFileBytes, revertsKeys) = (65_536, true)
         (shard.raft.electionTicks, shard.raft.heartbeatTicks) = (5, 1)
         shard.storageRetryTicks = random.between(1...4)
     }

@@ -86,6 +86,7 @@ public struct SimulationOptions: Sendable {
     var watchPace = WatchPace()
     /// Whether even small keyspaces use value files.
     var usesValueFiles = false
+    var revertsKeys = false
     /// For how long all of a node's value reads fail, once, in nanoseconds.
     var valueOutage: UInt64?
     var valueFiles = ValueFileSettings()
