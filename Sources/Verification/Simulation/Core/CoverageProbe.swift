@@ -77,7 +77,7 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
 
     // What leases meet.
     case leaseEnded, leaseOutlivedLeader, leaseRenewed, leaseRenewedTooLate, renewalMetExpiry
-    case leaseRevoked, leasesEndedTogether, leaseEndedOnTime, leaseSlept
+    case leaseRevoked, leasesEndedTogether, leaseEndedOnTime, leaseSlept, keysReverted
 
     // What watchers meet.
     case watchResumed, watchBegunAtCompaction, watchCompacted, watchStalled, watchToldOfProgress
