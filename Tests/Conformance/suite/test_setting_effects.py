@@ -32,7 +32,7 @@ EFFECTS = {
     "quota storage": "QuotaTests.swift theStorageQuotaStopsWritesUntilDataIsDeleted",
     "quota partitions": "QuotaTests.swift thePartitionQuotaCountsAllTopics",
     "quota keyspaces": "TenancyTests.swift countQuotasApplyInLogOrder",
-    "registry compatibilityLevel": "test_schema_registry.py test_the_commands_of_the_manual",
+    "registry compatibility": "test_schema_registry.py test_the_commands_of_the_manual",
     "registry normalize": (
         "test_schema_lookup.py test_normalizing_keeps_the_message_indexes_of_each_serializer"
     ),
@@ -41,6 +41,11 @@ EFFECTS = {
     ),
     "registry mode": "RegistryTests.swift aReadOnlyRegistryStillFindsWhatIsRegistered",
 }
+
+
+@pytest.fixture(scope="module")
+def single(make_module_cluster):
+    return make_module_cluster(1, flags=["--admin-api", "anonymous"])
 
 
 @pytest.fixture
@@ -52,11 +57,13 @@ def test_each_keyspace_tenant_and_registry_setting_has_a_test(api):
     document = api.get("openapi.json")
     schemas = document["components"]["schemas"]
     update = document["paths"]["/tenants/{name}"]["patch"]["requestBody"]["content"]["application/json"]
+    stored = (TESTS.parent / "Sources/Features/SchemaRegistry/State/StoredRecords.swift").read_text()
+    registry = stored.partition("struct RegistrySettings")[2].partition("\n}")[0]
     accepted = {
         "keyspace": set(schemas["KeyspaceResource"]["properties"]) - {"name"},
         "tenant": update["schema"]["properties"],
         "quota": schemas["QuotaName"]["enum"],
-        "registry": [key for path in ("/config", "/mode") for key in json.loads(api.send("GET", path)[2])],
+        "registry": re.findall(r"var (\w+): \w+\?", registry),
     }
     assert {f"{kind} {name}" for kind, names in accepted.items() for name in names} == set(EFFECTS)
     for file, test in map(str.split, EFFECTS.values()):
@@ -105,10 +112,12 @@ def test_every_front_rejects_a_topic_setting_without_effect(single, api, name, t
     assert new not in admin.list_topics(timeout=60).topics
 
 
-def test_a_policy_loses_mutual_tls_only_on_purpose(api):
-    revision = api.put("services/vault/policy", {"mtls": {}})["revision"]
-    with pytest.raises(APIError, match=f"--if-revision {revision}"):
-        api.put("services/vault/policy", {"dns": True})
-    assert api.get("services/vault")["policy"]["mtls"] == {}
-    api.put("services/vault/policy", {"dns": True}, if_revision=revision)
-    api.put("services/vault/policy", {})
+@pytest.mark.parametrize("wider", [{}, {"mtls": {}}])
+def test_a_policy_admits_more_callers_only_on_purpose(api, wider):
+    narrow = {"allowed_callers": ["web"]}
+    api.put("services/vault/policy", {"mtls": narrow})
+    with pytest.raises(APIError, match="wider-access"):
+        api.put("services/vault/policy", wider)
+    assert api.get("services/vault")["policy"]["mtls"] == narrow
+    api.put("services/vault/policy", wider, accept="wider-access")
+    assert api.get("services/vault")["policy"].get("mtls") == wider.get("mtls")

@@ -97,48 +97,18 @@ struct CatalogStore: Sendable {
     }
 
     /// Replaces the policy if it is still at revision `expected`, and returns its new revision.
-    ///
-    /// Without `expected` the caller may not know the old policy, so it cannot turn mutual TLS off.
     func setPolicy(_ policy: ServicePolicy, ifAt expected: Int64?) async throws -> Int64 {
         let catalog = try await catalogs.cached(of: caller.identity.tenant).view
         try catalog.requireRoom(for: service, instance: nil)
         let key = CatalogKey.policy(service: service).bytes
         let put = PutRequest(key: key, value: try StoredJSON.encode(policy))
-        let guardsMutualTLS = expected == nil && policy.mtls == nil
-        let outcome = try await catalogs.keyspace.write(for: caller) { client -> PolicyOutcome in
-            var expected = expected
-            while true {
-                if guardsMutualTLS {
-                    let old = try await client.call(RangeRequest(key: key)).kvs.first
-                    if let old, ServicePolicy(stored: old.value).mtls != nil {
-                        return .dropsMutualTLS(revision: old.modRevision)
-                    }
-                    expected = old?.modRevision ?? 0
-                }
-                if let revision = try await Self.commit(put, ifAt: expected, client) {
-                    return .written(revision: revision)
-                }
-                guard guardsMutualTLS else { return .changed }
-                try Task.checkCancellation()
-            }
+        let revision = try await catalogs.keyspace.write(for: caller) {
+            try await Self.commit(put, ifAt: expected, $0)
         }
-        switch outcome {
-        case .written(let revision): return revision
-        case .changed:
+        guard let revision else {
             throw APIError(.conflict, "the policy of \(service) has changed since it was read")
-        case .dropsMutualTLS(let revision):
-            throw APIError(
-                .conflict,
-                "the new policy of \(service) has no mtls, which would admit every caller: keep mtls, "
-                    + "or turn it off with if_revision=\(revision) (--if-revision \(revision))"
-            )
         }
-    }
-
-    private enum PolicyOutcome {
-        case written(revision: Int64)
-        case changed
-        case dropsMutualTLS(revision: Int64)
+        return revision
     }
 
     func deletePolicy() async throws {

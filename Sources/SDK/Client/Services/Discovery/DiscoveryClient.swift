@@ -145,11 +145,11 @@ public struct DiscoveryClient: Sendable {
     /// - Parameters:
     ///   - policy: The whole policy.
     ///   - service: The service's name.
-    ///   - revision: The `policyRevision` that the service must still have. Nil replaces any policy,
-    ///     but does not turn mutual TLS off.
+    ///   - revision: The `policyRevision` that the service must still have; nil replaces any policy.
     /// - Returns: The new policy's revision.
     /// - Throws: ``MartletError``, with the code `invalidArgument` if the policy is invalid, or
-    ///   `conflict` if the service has another revision.
+    ///   `conflict` if the service has another revision, or if the policy leaves out the old one's
+    ///   `mtls` or `allowedCallers`; delete the old one first to remove those.
     @discardableResult
     public func setPolicy(
         _ policy: ServicePolicy,
