@@ -65,7 +65,7 @@ def produce_aged(cluster, topic, days):
 def cluster(degraded):
     yield degraded
     if names := stored(degraded):
-        config(degraded, "unset", *names)
+        config(degraded, "unset", *names, "--accept=retention")
 
 
 @pytest.fixture
@@ -108,6 +108,7 @@ def test_existing_topics_follow_a_changed_default(cluster, admin, name):
         "log.retention.hours=24",
         "message.max.bytes=1000",
         "log.retention.check.interval.ms=500",
+        "--accept=retention",
     )
     entry = describe(admin, ResourceType.TOPIC, name)["retention.ms"]
     assert (entry.value, entry.source) == (str(DAY_MS), ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG.value)
