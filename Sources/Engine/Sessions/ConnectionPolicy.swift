@@ -13,7 +13,7 @@ public struct ConnectionPolicy: Sendable {
 
     /// The error for a protected connection to a cluster that requires no login.
     public static func refusal(on service: String) -> String {
-        "this node requires no login, so it serves only its own host: run "
+        "this node requires no login, so it serves only its own host; run "
             + "'martlet cluster secure --admin NAME' there, or start it with --allow-anonymous \(service)"
     }
 }

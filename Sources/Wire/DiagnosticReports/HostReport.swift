@@ -124,7 +124,7 @@ public struct ListenerReport: Codable, Sendable, Equatable {
     public var loopback: Bool
     public var tls: Bool
 
-    /// Whether the listener itself requires a password or a client certificate.
+    /// Whether the listener itself requires a password or a client certificate of other hosts.
     public var authenticates: Bool
 
     /// The address that clients are told; nil for the peer port, and from an older version.

@@ -77,7 +77,14 @@ package struct KafkaOptions: ParsableArguments {
                     + "the listener accepts only passwords",
                 fix: "ask a cluster admin to check the tenant, or add --user"
             )
-        case .loginRequired: connection.loginRequired
+        case .loginRequired:
+            CommandFailure(
+                .denied,
+                failure: "the \(connection.settings.service.rawValue) port requires a login",
+                cause:
+                    "no user was given; without --allow-anonymous kafka, other hosts always need one",
+                fix: connection.settings.advice(adding: "--user NAME --password-file FILE")
+            )
         case .unreachable(let reason): connection.unreachable(reason)
         case .refused(.saslAuthenticationFailed, _): connection.loginFailed
         case .refused(.throttlingQuotaExceeded, let message): connection.throttled(message)

@@ -23,7 +23,7 @@ struct RequestDispatcher {
         let number: UInt64
 
         /// Nil for a request that precedes a login.
-        var cost: RequestCost?
+        let cost: RequestCost?
 
         /// Like Kafka, it ignores trailing bytes: librdkafka 2.16 leaves three when it asks for all topics.
         func message<Request: KafkaMessage>() -> Request? {
@@ -142,10 +142,6 @@ struct RequestDispatcher {
             try local(incoming, TransactionAdminHandler(context: context).writeMarkers)
         case .describeLogDirs: try local(incoming, LogDirHandler(context: context).describeLogDirs)
         case .apiVersions: try local(incoming, VersionsHandler(context: context).apiVersions)
-        case .metadata where session.isProtected:
-            var beforeLogin = incoming
-            beforeLogin.cost = nil
-            try local(beforeLogin, ProtectionHandler(context: context).refuse)
         case .saslHandshake: try local(incoming, front.login.handshake)
         case .saslAuthenticate: try local(incoming, front.login.authenticate)
         default: try routeToCoordinators(incoming)

@@ -231,12 +231,6 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     /// Whether a login is required and the client has no valid one.
     var needsLogin: Bool { login.identity(at: context.now).isAnonymous && requiresLogin }
 
-    /// Whether the client needs a login only because it is on another host.
-    var isProtected: Bool {
-        login.tracked?.policy.isProtected == true && needsLogin
-            && !context.quotas.tenancy.requiresAuthentication
-    }
-
     func scope(of identity: Identity) -> CallerScope {
         gate.scope(
             of: identity,

@@ -62,6 +62,7 @@ extension NodeConfiguration {
                 loopback: $0.address.isLoopback,
                 tls: $0.tls != nil,
                 authenticates: $0.requiresLogin
+                    || !$0.address.isLoopback && anonymousAccess.protects($0)
             )
             report.advertised = "\($0.advertisedAddress)"
             return report
