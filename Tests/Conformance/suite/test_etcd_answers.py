@@ -203,8 +203,15 @@ def test_answers_and_metrics_match(client, recorded):
 
 def test_every_flag_is_known(recorded, tmp_path):
     file = tmp_path / "etcd.yaml"
-    file.write_text("".join(f"{flag}:\n" for flag in recorded["flags"] if flag != "config-file"))
-    run(MARTLET, "config", "show", "--config-file", file)
+    flags = [flag for flag in recorded["flags"] if flag != "config-file"]
+    while True:
+        file.write_text("".join(f"{flag}:\n" for flag in flags))
+        done = run(MARTLET, "config", "show", "--config-file", file, check=False)
+        # A security setting is known too if it is rejected for having no value.
+        if not (empty := re.match(r"error: (\S+) .* is empty", done.stderr)):
+            break
+        flags.remove(empty[1])
+    assert done.returncode == 0, done.stderr
 
 
 def test_a_burst_of_gzip_requests_is_bounded(client):

@@ -230,4 +230,4 @@ def test_install_delete_a_pod_and_upgrade_without_losing_a_write(tmp_path):
             assert "is safe to stop" in log and secrets[0]["password"] not in log
             assert release.first_listeners(ordinal) == {2380}
             # The node logs this for each listener that is open while the cluster accepts anonymous clients.
-            assert "0.0.0.0:2379: anyone can" not in log
+            assert "0.0.0.0:2379: anyone can" not in log and "0.0.0.0:2379: only this host" not in log

@@ -1,0 +1,217 @@
+"""Without a login, no listener serves another host or another site's page, unless the operator names it."""
+
+import http.client
+import json
+import socket
+import sys
+from contextlib import ExitStack, closing, contextmanager
+
+import pytest
+
+from harness import MARTLET, Process, free_port, wait_until
+from harness.network import Network
+
+NODE = "192.0.2.1"
+PORTS = {"etcd": 2379, "kafka": 9092, "http": 8080, "resp": 6379, "xds": 18000}
+LISTENERS = [f"--{service}={NODE}:{port}" for service, port in PORTS.items()]
+CURL = "curl", "--silent", "--include", "--max-time", "30"
+DOCTOR = MARTLET, "doctor", f"--endpoints={NODE}:2379", "--timeout=30"
+PUT = '{"key": "aw==", "value": "dg=="}'
+SEND = """
+import socket, sys
+with socket.create_connection((sys.argv[1], 6379), 30) as connection:
+    connection.sendall(sys.stdin.buffer.read() + b"QUIT\\r\\n")
+    print(connection.makefile().read())
+"""
+CLUSTERS = "type.googleapis.com/envoy.config.cluster.v3.Cluster"
+ADS = "envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources"
+
+
+class Hosts(ExitStack):
+    """The node's host and one other, joined by a link."""
+
+    def __init__(self, folder):
+        super().__init__()
+        self.folder = folder
+        self.own, self.other = (self.enter_context(Network(folder / f"{n}.log")) for n in ("own", "other"))
+        self.own.run(*f"ip link add eth0 type veth peer name eth0 netns {self.other.pid}".split())
+        for host, address in ((self.own, NODE), (self.other, "192.0.2.2")):
+            host.run("sh", "-ec", f"ip address add {address}/24 dev eth0; ip link set eth0 up")
+
+    def command(self, *flags):
+        return self.own.command(MARTLET, "start", f"--data-dir={self.folder}/data", *flags)
+
+    @contextmanager
+    def node(self, *flags):
+        with Process(self.command(*flags), self.folder / "node.log") as node:
+
+            def is_ready():
+                assert node.poll() is None, node.log
+                return not self.other.run(*CURL, "--fail", f"{NODE}:2379/readyz", check=False).returncode
+
+            wait_until(is_ready, "the node", 120)
+            yield node
+
+
+@pytest.fixture
+def hosts(tmp_path):
+    with Hosts(tmp_path) as pair:
+        yield pair
+
+
+def martlet(host, service, *words, **options):
+    return host.run(MARTLET, *words, f"--endpoints={NODE}:{PORTS[service]}", "--timeout=30", **options)
+
+
+def requests(host):
+    """Each way into a node: its port, the answer, and what that contains on success."""
+
+    def cli(service, *words):
+        done = martlet(host, service, *words, check=False)
+        return done.stderr if done.returncode else "succeeded"
+
+    def curl(service, path, *flags, **options):
+        return host.run(*CURL, *flags, f"{NODE}:{PORTS[service]}/{path}", check=False, **options).stdout
+
+    def redis(command):
+        return host.run(sys.executable, "-c", SEND, NODE, input=command + "\r\n").stdout
+
+    yield "etcd", cli("etcd", "kv", "put", "k", "v"), "succeeded"
+    yield "etcd", cli("etcd", "keyspace", "list"), "succeeded"
+    yield "etcd", curl("etcd", "v3/kv/put", "--data", PUT), '"revision"'
+    yield "kafka", cli("kafka", "topic", "list"), "succeeded"
+    yield "http", curl("http", "api/v1/topics"), '"items"'
+    yield "http", curl("http", "subjects"), "[]"
+    yield "resp", redis("ECHO served"), "served\n"
+    yield "resp", redis("HELLO 2"), "proto"
+    # A DiscoveryRequest with a node's ID and a type.
+    message = f"\x12\x03\x0a\x01n\x22{chr(len(CLUSTERS))}{CLUSTERS}"
+    frame = f"\0\0\0\0{chr(len(message))}{message}"
+    grpc = "--http2-prior-knowledge", "--header", "content-type: application/grpc", "--data-binary", "@-"
+    yield "xds", curl("xds", ADS, *grpc, input=frame), "grpc-status: 0"
+
+
+def served(host):
+    """The ports that serve the host. Every request to the others must fail with the way out."""
+    outcomes = {service: set() for service in PORTS}
+    for service, answer, success in requests(host):
+        is_refused = f"--allow-anonymous {service}" in answer.replace("%20", " ")
+        assert is_refused != (success in answer), answer
+        outcomes[service].add(is_refused)
+    assert all(len(outcome) == 1 for outcome in outcomes.values()), outcomes
+    return {service for service, outcome in outcomes.items() if outcome == {False}}
+
+
+def test_another_host_is_served_only_after_a_login(hosts):
+    with hosts.node("--dev", *LISTENERS):
+        martlet(hosts.own, "kafka", "topic", "create", "payroll")
+        assert served(hosts.own) == set(PORTS)
+        assert served(hosts.other) == set()
+        assert "accepts anonymous" not in hosts.own.run(*DOCTOR, check=False).stdout
+        for port in (2379, 8080):
+            metrics = *CURL, "--fail", f"{NODE}:{port}/metrics"
+            wait_until(lambda metrics=metrics: "payroll" in hosts.own.run(*metrics).stdout, "named metrics")
+            assert "payroll" not in hosts.other.run(*metrics).stdout
+
+        login = {"env": {"MARTLET_PASSWORD": "secret"}}
+        martlet(hosts.own, "etcd", "user", "create", "root", input="secret\n")
+        martlet(hosts.own, "etcd", "cluster", "secure", "--admin=root", "--user=root", "--yes", **login)
+        martlet(hosts.other, "etcd", "kv", "put", "k", "v", "--user=root", **login)
+        assert "payroll" in martlet(hosts.other, "kafka", "topic", "list", "--user=root", **login).stdout
+        martlet(hosts.other, "etcd", "cluster", "secure", "--disable", "--user=root", **login)
+        assert served(hosts.other) == set()
+
+
+@pytest.mark.parametrize("named", [{"etcd", "resp"}, {"kafka", "http", "xds"}], ids=["some", "the-others"])
+def test_only_the_named_ports_serve_another_host(hosts, named):
+    with hosts.node("--dev", *LISTENERS, "--allow-anonymous", ",".join(named)):
+        assert served(hosts.other) == named
+        assert "accepts anonymous" in hosts.own.run(*DOCTOR, check=False).stdout
+
+
+def test_etcds_authentication_opens_only_its_own_keyspace(hosts):
+    with hosts.node("--dev", *LISTENERS):
+        martlet(hosts.own, "etcd", "keyspace", "create", "open")
+        for words in ("user add root:secret", "user grant-role root root", "auth enable"):
+            hosts.own.etcdctl(f"{NODE}:2379", *words.split())
+        assert hosts.other.etcdctl(f"{NODE}:2379", "--user=root:secret", "put", "k", "v") == "OK\n"
+        assert martlet(hosts.other, "etcd", "kv", "get", "k", check=False).returncode == 77
+        refused = martlet(hosts.other, "etcd", "kv", "get", "k", "--keyspace=open", check=False)
+        assert "--allow-anonymous etcd" in refused.stderr
+
+
+def test_etcds_flags_keep_their_meaning(hosts):
+    urls = f"--listen-client-urls=http://{NODE}:2379", f"--listen-peer-urls=http://{NODE}:2380"
+    with hosts.node(*urls, *LISTENERS[1:], "--admin-api=anonymous"):
+        assert served(hosts.other) == {"etcd"}
+
+
+def test_an_upgraded_directory_stays_open_until_the_setting_is_given(hosts):
+    flags = "--name=n1", f"--cluster=n1={NODE}:2380", "--admin-api=anonymous", *LISTENERS
+    assert "--allow-anonymous peer" in hosts.own.run(*hosts.command(*flags), check=False).stderr
+    with hosts.node(*flags, "--allow-anonymous=all"):
+        pass
+    assert "--allow-anonymous peer" in hosts.own.run(*hosts.command(*flags), check=False).stderr
+
+    # Earlier releases do not write the field.
+    file = hosts.folder / "data/node.json"
+    identity = json.loads(file.read_text())
+    del identity["anonymous"]
+    file.write_text(json.dumps(identity))
+    for further, expected in (([], PORTS), ([], PORTS), (["--allow-anonymous=peer"], ())):
+        with hosts.node(*flags, *further):
+            assert served(hosts.other) == set(expected)
+
+
+@pytest.fixture(scope="module")
+def local(make_module_cluster):
+    cluster = make_module_cluster(1, start=False)
+    [node] = cluster.nodes
+    node.ports["resp"] = free_port()
+    node.flags += ["--resp", f"127.0.0.1:{node.ports['resp']}", "--admin-api", "anonymous"]
+    return cluster.start()
+
+
+def status(node, service, line, headers):
+    method, path = line.split()
+    with closing(http.client.HTTPConnection("127.0.0.1", node.ports[service], timeout=30)) as connection:
+        connection.request(method, path, PUT if method == "POST" else None, headers)
+        response = connection.getresponse()
+        assert not response.getheader("Access-Control-Allow-Origin")
+        return response.status
+
+
+ROUTES = [("etcd", "POST /v3/kv/put"), ("http", "GET /api/v1/topics"), ("http", "GET /subjects")]
+ROUTES += [(port, f"GET /{path}") for port in ("etcd", "http") for path in ("metrics", "version", "health")]
+ROUTES += [(port, "GET /.well-known/martlet") for port in ("etcd", "kafka", "http", "resp")]
+
+
+@pytest.mark.parametrize(("service", "line"), ROUTES)
+def test_a_foreign_page_is_rejected(local, service, line):
+    [node] = local.nodes
+    own = f"http://127.0.0.1:{node.ports[service]}"
+    revision = local.etcd().put(b"k", b"mine").header.revision
+    for marks in ({"Origin": "https://site.test"}, {"Origin": "null"}, {"Sec-Fetch-Site": "cross-site"}):
+        assert status(node, service, line, marks) == 403, marks
+    rebound = [{"Origin": "http://site.test"}, {"Sec-Fetch-Site": "same-origin"}]
+    if line.startswith("GET"):
+        rebound += [{"User-Agent": "Mozilla/5.0 Gecko/20100101"}, {"Accept-Language": ""}]
+    for marks in rebound:
+        assert status(node, service, line, {"Host": "site.test"} | marks) == 421, marks
+    assert local.etcd().put(b"k", b"mine").header.revision == revision + 1
+
+    assert status(node, service, line, {"Origin": own, "Sec-Fetch-Site": "same-origin"}) == 200
+    is_admin_api = "api/" in line or "subjects" in line
+    assert status(node, service, line, {"Host": "balancer.test"}) == (421 if is_admin_api else 200)
+
+
+@pytest.mark.parametrize("line", ["POST /", "GET /k", "DEL /k", "DEL' /k'"])
+def test_the_cache_runs_nothing_that_comes_as_http(local, line):
+    def send(text):
+        with socket.create_connection(("127.0.0.1", local.nodes[0].ports["resp"]), 30) as connection:
+            connection.sendall(text.encode())
+            return connection.makefile().read()
+
+    wait_until(lambda: send("SET /k mine\r\nQUIT\r\n") == "+OK\n+OK\n", "the cache")
+    assert "mine" not in send(f"{line} HTTP/1.1\r\nHost: site.test\r\n\r\nSET /k theirs\r\nQUIT\r\n")
+    assert "mine" in send("GET /k\r\nQUIT\r\n")
