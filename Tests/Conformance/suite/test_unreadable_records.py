@@ -18,7 +18,7 @@ INTACT = [f"{number}" for number in range(DAMAGED)]
 @pytest.fixture(scope="module")
 def cluster(make_module_cluster):
     """One node with the topic `orders`, in which only the record at offset DAMAGED cannot be read."""
-    cluster = make_module_cluster(1, flags=["--record-memory-bytes", "8MiB"])
+    cluster = make_module_cluster(1, flags=["--record-memory-bytes", "8MiB", "--admin-api", "anonymous"])
     (node,) = cluster.nodes
     records = [(b"%d" % number, b"order-%04d:" % number + os.urandom(20_000)) for number in range(800)]
     produce(cluster, create_topic(cluster, "orders"), records, {"batch.num.messages": 1})
