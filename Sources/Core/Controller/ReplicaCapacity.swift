@@ -28,8 +28,7 @@ public struct ReplicaExcess: Sendable, Equatable, CustomStringConvertible {
     /// The cause and the fix, for clients.
     public var description: String {
         "node \(node) would hold \(needed) replicas of partitions and keyspaces, but its memory budget "
-            + "has room for \(capacity): delete topics or keyspaces, purge the trash, "
-            + "add nodes, or restart \(node) "
+            + "has room for \(capacity): delete topics or keyspaces, add nodes, or restart \(node) "
             + "with more memory (--memory or its cgroup limit)"
     }
 }

@@ -106,7 +106,7 @@ public final class OperationContext {
     /// Throws what the controller would report if the record were applied next.
     func preview(_ record: ClusterRecord) throws {
         guard case .refused(let refusal) = image.preview(record),
-            TrashRoom(image, of: authority).items(toPurgeFor: record).isEmpty
+            TrashRoom(image, of: authority.identity.tenant).items(toPurgeFor: record).isEmpty
         else { return }
         throw OperationError(refusal)
     }

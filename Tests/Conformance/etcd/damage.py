@@ -119,7 +119,6 @@ def _one_keyspace(checks):
                      run.returncode == 1 and "the keyspace two is halted" in run.stderr
                      and "martlet keyspace drop two" in run.stderr, (run.stdout, run.stderr))
         martlet("keyspace", "drop", "two", "--yes")
-        martlet("trash", "purge", "two", "--yes")
         new.start()
         run = martlet("cluster", "replace", "n3", new.peer)
         checks.check("damage: and goes on once it is dropped",

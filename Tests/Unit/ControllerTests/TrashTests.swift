@@ -1,3 +1,4 @@
+import MartletBytes
 import MartletController
 import MartletModel
 import Testing
@@ -153,12 +154,13 @@ struct TrashTests {
     }
 
     @Test mutating func aCreationPurgesOnlyIfThatMakesItFit() {
-        for name in ["a", "b", "c"] {
+        create(tenant: "acme")
+        for name in ["acme/a", "b", "c"] {
             create(name)
             delete(name)
         }
         register(capacity: image.replicaCount(on: NodeID(1)))
-        let room = TrashRoom(image, of: .default, includesTenants: false)
+        let room = TrashRoom(image, of: .default)
         let counts = [1, 4, 5].map { count in
             let id = TopicID(high: 2, low: 0)
             let topic = TopicCreation(
@@ -170,6 +172,25 @@ struct TrashTests {
             return room.items(toPurgeFor: .topicCreated(topic)).count
         }
         #expect((1...2).contains(counts[0]) && counts[1...] == [3, 0])
+    }
+
+    @Test mutating func aLimitPurgesADeletedTenantOnlyIfNothingElseHelps() {
+        create("a")
+        delete("a")
+        create(tenant: "acme")
+        let tenant = image.tenancy.lastID
+        let settings = [TopicSetting(name: "a", value: "1")]
+        let records = (0...GroupConfig.countMax).map {
+            let group = $0 == 0 ? tenant.qualify(id: "g") : ByteSlice("g\($0)")
+            return ClusterRecord.groupConfigured(
+                GroupConfig(group: group, settings: settings),
+                removed: []
+            )
+        }
+        for record in records.dropLast() { _ = controller.apply(record) }
+        delete("acme", .tenant)
+        let items = TrashRoom(image, of: .default).items(toPurgeFor: records[GroupConfig.countMax])
+        #expect(items.map(\.storedName) == ["acme~2"])
     }
 
     @Test mutating func aRestoreSwapsNamesAndKeepsIdentities() {

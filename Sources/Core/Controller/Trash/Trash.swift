@@ -191,6 +191,11 @@ extension MetadataImage {
         storedName(of: group)?.utf8.contains(Trash.marker) == true
     }
 
+    /// The item whose purge removes the group, unless a pause protects it.
+    public func purgeableItem(holding group: GroupID) -> TrashItem? {
+        trash.items.first { groups(of: $0).contains(group) && expiryPause(of: $0) == nil }
+    }
+
     /// The groups that hold the item's data.
     public func groups(of item: TrashItem) -> [GroupID] {
         switch item.deletion.kind {

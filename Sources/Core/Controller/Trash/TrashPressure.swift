@@ -11,6 +11,7 @@ public struct TrashPurge: Sendable, Equatable {
         case memory = "a node's memory for keys is full"
         case creation = "a creation needs its place"
         case nodeRemoval = "it is lost with a node that is being removed"
+        case promotion = "it is halted, and cannot take in a new member"
     }
 
     public let item: TrashItem

@@ -1,6 +1,6 @@
 internal import MartletModel
 
-/// Finds the items that must leave a caller's trash for the creations of one request to fit (ADR 96).
+/// Finds the items that must leave the trash for the creations of one request to fit (ADR 96).
 public struct TrashRoom {
     /// The metadata without the items that were chosen so far.
     public private(set) var image: MetadataImage
@@ -9,13 +9,10 @@ public struct TrashRoom {
     private var projected: MetadataImage
 
     private let tenant: TenantID
-    private let includesTenants: Bool
 
-    /// `includesTenants` is for a cluster admin, whose trash also has the deleted tenants.
-    public init(_ image: MetadataImage, of tenant: TenantID, includesTenants: Bool) {
+    public init(_ image: MetadataImage, of tenant: TenantID) {
         (self.image, projected) = (image, image)
         self.tenant = tenant
-        self.includesTenants = includesTenants
     }
 
     /// The fewest of the oldest items without which the record is accepted; none if it is anyway, or never.
@@ -30,8 +27,11 @@ public struct TrashRoom {
             return fitsShare(image.purging(items))
         }
         guard concerns(record), !fits(without: []) else { return [] }
-        let candidates = self.candidates(for: record)
-        guard !candidates.isEmpty, fits(without: candidates[...]) else { return [] }
+        let choices = choices(for: record)
+        guard let candidates = choices.first(where: { !$0.isEmpty && fits(without: $0[...]) })
+        else {
+            return []
+        }
         var (tooFew, enough) = (0, candidates.count)
         while enough - tooFew > 1 {
             let middle = (tooFew + enough) / 2
@@ -50,17 +50,29 @@ public struct TrashRoom {
     }
 
     private func concerns(_ record: ClusterRecord) -> Bool {
-        record.isSubjectToCapacity && !image.trash.items.isEmpty
+        guard !image.trash.items.isEmpty else { return false }
+        switch record {
+        case .userChanged, .groupConfigured, .topicConfigured: return true
+        case _: return record.isSubjectToCapacity
+        }
     }
 
-    /// Whole tenants go last, and never just to free their name.
-    private func candidates(for record: ClusterRecord) -> [TrashItem] {
-        let own = image.tenancy[tenant].map(image.trash.items(of:)) ?? []
-        var tenants = image.trash.items.filter { includesTenants && $0.deletion.kind == .tenant }
+    /// The lists of items to try: the caller's own, then the largest trash first, then whole tenants.
+    private func choices(for record: ClusterRecord) -> [[TrashItem]] {
+        let items = image.trash.items.filter { image.expiryPause(of: $0) == nil }
+        var tenants = items.filter { $0.deletion.kind == .tenant }
+        // A tenant is never purged just to free its name.
         if case .tenancyChanged(.tenantCreated(let name, _, _, _)) = record {
             tenants.removeAll { $0.deletion.name == name }
         }
-        return (own + tenants).filter { image.expiryPause(of: $0) == nil }
+        var trashes = Dictionary(grouping: items.filter { $0.deletion.kind != .tenant }) {
+            image.payer(of: $0.ownedName)
+        }
+        let own = trashes.removeValue(forKey: tenant) ?? []
+        let others = trashes.keys.sorted().compactMap { trashes[$0] }
+            .map { (items: $0, size: $0.flatMap(image.groups(of:)).count) }
+            .sorted { $0.size > $1.size }.flatMap(\.items)
+        return [own + others, tenants, own + others + tenants]
     }
 }
 

@@ -204,7 +204,14 @@ final class ClusterHandler: CallHandler {
     }
 
     private func promote(_ id: NodeID, halted: [GroupID], _ call: Call) {
-        if let error = check.error(promoting: id, halted: halted) { return calls.fail(call, error) }
+        let items = halted.map { context.shard.metadata?.purgeableItem(holding: $0) }
+        let live = zip(halted, items).filter { $1 == nil }.map(\.0)
+        if let error = check.error(promoting: id, halted: live) { return calls.fail(call, error) }
+        if check.isBeingPromoted(id) || context.shard.metadata?.member(id)?.isLearner == true {
+            for case let item? in items {
+                context.shard.controlPlane.propose(TrashPurge(item, .promotion))
+            }
+        }
         // A client repeats the call to keep waiting. Tools that promote every listed learner would retry
         // a standby forever, or remove it, if that failed.
         if check.isBeingPromoted(id) || context.shard.metadata?.isStandby(id) == true {

@@ -50,7 +50,7 @@ public struct AdminError: Error {
         case .tooManyTopics(let limit):
             self.init(
                 .policyViolation,
-                "the limit of \(limit) topics is reached: delete unused topics, and purge the trash"
+                "the limit of \(limit) topics is reached: delete unused topics"
             )
         case .tooManyTopicSettings(let limit):
             self.init(.invalidConfig, "at most \(limit) settings can be set")

@@ -114,7 +114,9 @@ extension OperationRunner {
             awaitAllShards { completion(results) }
         }
         var isProposing = false
-        var room = rights.flatMap { rights in shard.metadata.map { TrashRoom($0, of: rights) } }
+        var room = rights.flatMap { rights in
+            shard.metadata.map { TrashRoom($0, of: rights.identity.tenant) }
+        }
         for (slot, planned) in plans.enumerated() {
             do {
                 let plan = try planned.get()

@@ -204,10 +204,6 @@ extension OperationContext {
 }
 
 extension TrashRoom {
-    init(_ image: MetadataImage, of caller: CallAuthority) {
-        self.init(image, of: caller.identity.tenant, includesTenants: caller.isClusterAdmin)
-    }
-
     /// Returns the items to purge before the record is proposed, or throws if it exceeds the caller's shares.
     mutating func reserve(
         for record: ClusterRecord,
