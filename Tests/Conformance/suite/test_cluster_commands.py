@@ -99,6 +99,7 @@ def cluster(regional):
             cli(regional, "cluster undrain", node["name"])
     for topic in as_json(regional, "topic list"):
         cli(regional, "topic delete", topic["name"])
+    cli(regional, "trash purge --all")
     return regional
 
 

@@ -111,7 +111,7 @@ def test_every_package_is_processed_once_although_the_tenant_was_deleted(make_cl
     with closing(Pipeline(acme)) as pipeline, closing(share_consumer(acme, "workers", "jobs")) as worker:
         pipeline.copy_until(len(packages))
         processed += take(worker, len(packages) - len(processed))
-        assert worker.poll(1) == []
+        assert len(worker.poll(1)) == 0
     names = {text: name for name, text in packages.items()}
     assert_exactly_once([(names.get(text), text) for text, _ in processed], packages)
 

@@ -111,6 +111,7 @@ def tenant(name):
 def owner(tenants, tenant):
     yield tenants.create_tenant(tenant)
     AdminAPI.of(tenants.admin).status("DELETE", f"tenants/{tenant}")
+    tenants.admin.cli("trash", "purge", "--all")
 
 
 def test_a_prefix_is_created_backed_up_removed_and_restored(make_cluster):
