@@ -45,7 +45,7 @@ import Testing
         ("users: [{name: a, password: b}]", "a.yaml:1: unknown field 'users[0].password'"),
         (
             "users: [{name: a, password-env: UNSET}]",
-            "a.yaml:1: invalid users[0].password-env 'UNSET'"
+            "a.yaml:1: invalid users[0].password-env"
         ),
         ("users: [{name: acme/a}]", "a.yaml:1: invalid users[0]"),
         ("quotas:\n  storage: 10Gb", "a.yaml:2: invalid quotas.storage '10Gb'"),

@@ -147,14 +147,21 @@ struct ManifestFile {
     private func user(_ field: YAMLField) throws(CLIError) -> UserResource {
         try field.expectFields(["name", "password-file", "password-env", "initial-password-file"])
         var user = UserResource(name: try field.required("name", example: "alice").text())
-        if let path = try field["password-file"]?.text() {
+        if let file = field["password-file"] {
             guard field["password-env"] == nil else {
                 throw field.invalid(
                     "it has both password-file and password-env",
                     fix: "remove one of them"
                 )
             }
-            user.password = try Password.read(from: resolve(path))
+            let path = resolve(try file.text())
+            guard try TextFile.isReachable(path) else {
+                throw file.invalid(
+                    "the file is missing or out of reach",
+                    fix: "give its path, relative to this manifest"
+                )
+            }
+            user.password = try Password.read(from: path)
         } else if let variable = field["password-env"] {
             guard let password = environment[try variable.text()], !password.isEmpty else {
                 throw variable.invalid(

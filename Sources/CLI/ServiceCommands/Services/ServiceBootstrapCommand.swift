@@ -146,6 +146,8 @@ struct ServiceBootstrapCommand: ParsableCommand {
 
     private func bootstrap() throws(CLIError) -> Bootstrap {
         try ClientTLS(cacert: tls.cacert, cert: tls.cert, key: tls.key).checkCombination()
+        // A password may contain a comma.
+        if xds.joined().contains("@") { throw MartletUserInput.Address.hasCredentials(in: "--xds") }
         var servers: [Bootstrap.Server] = []
         for text in xds.flatMap({ $0.split(separator: ",", omittingEmptySubsequences: false) }) {
             servers.append(try Self.server(String(text), flag: "--xds"))

@@ -76,10 +76,13 @@ public struct YAMLField {
     }
 
     public func invalid(_ cause: String, fix: String = "correct the value") -> CLIError {
-        let value = if case .scalar(let text) = node.content { " '\(text.prefix(60))'" } else { "" }
+        var subject = path.isEmpty ? "document" : path
+        // A document that is one word may be a password file.
+        if case .scalar(let text) = node.content, !path.isEmpty, !path.contains("password") {
+            subject += " '\(text.prefix(60))'"
+        }
         return CLIError(
-            // A document that is one word may be a password file.
-            failure: "\(file):\(line): invalid \(path.isEmpty ? "document" : path + value)",
+            failure: "\(file):\(line): invalid \(subject)",
             cause: cause,
             fix: fix
         )
