@@ -1,0 +1,204 @@
+"""A secret that a user puts in the wrong place appears in no output, error, log or audit record.
+
+The cases come from the binary's command table: each argument gets a secret in every form that suits it.
+Requests with secrets in the right place are in test_secret_canaries.py.
+"""
+
+import json
+import re
+import socket
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness import MARTLET, run, wait_until
+from harness.admin import AdminAPI, with_admin_api
+from harness.diagnosis import read_bundle
+from test_cli_errors import COMMANDS, EXTRA, FILES, options, required, spelling
+
+SECRET = "Zq7aSecretThatWasTyped"
+PEM = f"-----BEGIN PRIVATE KEY-----\n{SECRET}\n-----END PRIVATE KEY-----\n"
+# Files that hold a secret, which a user may give in place of any other file.
+SECRET_FILES = {
+    "password.txt": f"{SECRET}\n",
+    "base64.txt": f"{SECRET}=\n",
+    "key.pem": PEM,
+    "credentials.ini": f"[default]\naws_secret_access_key = {SECRET}\n",
+    "unclosed.env": f'PASSWORD="{SECRET}\n',
+    "unclosed.json": f'{{"password": "{SECRET}\n',
+    "unclosed.yaml": f'tenants: [{{users: [{{password: "{SECRET}\n',
+}
+# What an option needs before its file is read.
+COMPANIONS = {"--password-file": ["--user=root"], "--key": ["--cacert=.", "--cert=file"]}
+SAMPLED = {"kv get", "context create", "user create", "apply"}
+# These run nodes. `config show` reads the settings as `start` does.
+SERVERS = {"start", "demo"}
+# These have no short options: as in etcd, one dash starts a flag's name.
+GO_SYNTAX = {"config show", "recover"}
+
+
+@pytest.fixture(scope="module")
+def closed():
+    """An address that refuses connections."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield f"127.0.0.1:{reserved.getsockname()[1]}"
+
+
+def secret_values(argument, closed):
+    name = argument.get("preferredName", {}).get("name", argument["valueName"])
+    kind = f"{name} {argument['valueName']}".lower()
+    if "host:port" in kind:
+        yield from (f"root:{SECRET}@{closed}", f"root:{SECRET},x@{closed}")
+    if re.search("host:port|url|location|store|issuer|jwks|address|registry", kind):
+        yield from (f"https://root:{SECRET}@{closed}", f"https://{closed}/?token={SECRET}")
+        yield f"AccountName=a;AccountKey={SECRET}"
+    if re.search("(^|-)user$", name):
+        yield f"root:{SECRET}"
+    if re.search("(password|token|secret|key)-file$", name) or kind == "key file":
+        yield from (SECRET, PEM)
+    if re.search("file|path|config|properties", kind) and not re.search("out|dir", kind):
+        yield from SECRET_FILES
+
+
+def mistakes(command, closed):
+    """Yield each argument's identity with a command line that has a secret in it."""
+    declared = options(command)
+    reach = [f"{each}={closed}" for each in declared if each.endswith("endpoints")]
+    reach += ["--timeout=1"] * ("--timeout" in declared)
+    words, rest = required(command), [*EXTRA.get(command, "").split(), *reach]
+    short = [] if command in GO_SYNTAX else [[f"-P{SECRET}"]]
+    for flags in (["--password", SECRET], [f"--password={SECRET}"], *short):
+        yield (command, flags[0]), [*words, *rest, *flags]
+    positionals = [each for each in COMMANDS[command] if each["kind"] == "positional"]
+    if command.startswith("user ") and words and positionals[0]["valueName"] != "kind":
+        yield (command, "name"), [f"bob:{SECRET}", *words[1:], *rest]
+        yield (command, "surplus"), [*words, SECRET, *rest]
+    for argument in [*declared.values(), *positionals]:
+        for value in secret_values(argument, closed):
+            if argument["kind"] == "option":
+                login = COMPANIONS.get(spelling(argument), []) * ("--cacert" in declared)
+                line = [*words, *rest, *login, f"{spelling(argument)}={value}"]
+                is_own = "sectionTitle" not in argument
+            elif not argument["isOptional"] and (index := positionals.index(argument)) < len(words):
+                line, is_own = [*words[:index], value, *words[index + 1 :], *rest], True
+            else:
+                continue
+            yield (command * is_own, argument["valueName"], argument["abstract"], value), line
+
+
+def outputs(command, words, folder, closed):
+    """What the command prints, and then the list of contexts."""
+    folder.mkdir()
+    for name, text in (SECRET_FILES | {"file": FILES.get(command, "")}).items():
+        (folder / name).write_text(text)
+    env = {"MARTLET_ENDPOINTS": closed, "MARTLET_CONTEXTS": str(folder / "contexts.yaml")}
+    try:
+        done = run(
+            MARTLET, *command.split(), *words, check=False, cwd=folder, env=env, input="a\n", timeout=5
+        )
+    except subprocess.TimeoutExpired as waiting:
+        return ((waiting.stdout or b"") + (waiting.stderr or b"")).decode()
+    assert done.returncode >= 0, done
+    listed = run(MARTLET, "context", "list", "-o", "json", env=env).stdout if "context" in command else ""
+    return done.stdout + done.stderr + listed
+
+
+@pytest.mark.parametrize(
+    "commands",
+    [
+        pytest.param(SAMPLED, id="sample"),
+        pytest.param(COMMANDS.keys() - SERVERS, id="all", marks=pytest.mark.long),
+    ],
+)
+def test_no_argument_shows_a_secret(commands, closed, tmp_path):
+    """An argument that commands share is tried with one of them."""
+    cases = {}
+    for command in sorted(commands):
+        for identity, words in mistakes(command, closed):
+            cases.setdefault(identity, (command, words))
+
+    def leak(number, case):
+        lines = outputs(*case, tmp_path / str(number), closed).splitlines()
+        return [f"{case[0]} {case[1]}: {line}" for line in lines if SECRET.lower() in line.lower()][:1]
+
+    with ThreadPoolExecutor(4) as pool:
+        leaks = [line for found in pool.map(leak, range(len(cases)), cases.values()) for line in found]
+    assert len(cases) > 20 * len(SAMPLED)
+    assert not leaks, "\n".join(leaks)
+
+
+@pytest.mark.parametrize("setting", ["join", "etcd-advertised", "oidc-jwks", "object-store", "shards"])
+def test_no_source_of_settings_shows_a_secret(setting, closed, tmp_path):
+    url = f"https://root:{SECRET}@{closed}"
+    (tmp_path / "a.conf").write_text(f"{setting} = {url}\n")
+    (tmp_path / "a.yaml").write_text(f"{setting}: {url}\n")
+    for flags, env in (
+        ([f"--{setting}", url, f"--{setting}", f"{url}/again"], {}),
+        ([], {f"MARTLET_{setting.upper().replace('-', '_')}": url}),
+        (["--config", "a.conf"], {}),
+        (["--config", "a.yaml"], {}),
+    ):
+        done = run(MARTLET, "config", "show", "--dev", *flags, env=env, cwd=tmp_path, check=False)
+        assert done.returncode == 64 and SECRET not in done.stdout + done.stderr, done
+
+
+@pytest.mark.parametrize("field", ["password", "password-file", "password-env"])
+def test_a_manifest_with_a_password_does_not_show_it(field, closed):
+    manifest = json.dumps({"tenants": [{"name": "a", "users": [{"name": "bob", field: SECRET}]}]})
+    done = run(MARTLET, "diff", "-f", "-", "--endpoints", closed, input=manifest, check=False)
+    assert done.returncode == 64 and field in done.stderr and SECRET not in done.stderr, done
+
+
+def test_a_context_that_was_saved_with_secrets_does_not_show_them(closed, tmp_path):
+    fields = {"endpoints": f"http://root:{SECRET}@{closed}", "user": f"root:{SECRET}"}
+    (tmp_path / "contexts").write_text(json.dumps({"current-context": "old", "contexts": {"old": fields}}))
+    for command in ("context list", "context show", "context show -o json", "kv get a", "topic list"):
+        done = run(MARTLET, *command.split(), env={"MARTLET_CONTEXTS": tmp_path / "contexts"}, check=False)
+        assert done.returncode == (0 if "context" in command else 64), done
+        assert SECRET not in done.stdout + done.stderr
+
+
+@pytest.fixture(scope="module")
+def site(make_module_cluster, closed):
+    """A secured node with secrets for services that it cannot reach."""
+    cluster = make_module_cluster(1, secured=True, start=False)
+    [node] = cluster.nodes
+    node.flags += ["--log-level", "debug", "--oidc-issuer", f"https://{closed}", "--oidc-audience", "a"]
+    node.flags += ["--oidc-jwks", f"https://{closed}/keys?token={SECRET}"]
+    node.flags += [f"--discovery-proxy=http://root:{SECRET}@{closed}"]
+    node.env = {
+        "HTTPS_PROXY": f"http://root:{SECRET}@{closed}",
+        "OTEL_EXPORTER_OTLP_ENDPOINT": f"http://{closed}",
+        "OTEL_EXPORTER_OTLP_HEADERS": f"authorization={SECRET}",
+    }
+    return with_admin_api(cluster)
+
+
+def test_a_node_keeps_no_typed_secret(site, tmp_path):
+    login, root, [node] = f"bob:{SECRET}", site.root, site.cluster.nodes
+    shown = {}
+    for account in (root, site.create_user("nobody")):
+        for command in ("user create", "user password", "user delete --yes", "user delete --dry-run"):
+            done = account.cli(*command.split(), login, input="password\n", check=False)
+            assert done.returncode != 0, done
+            shown[f"{account}: {command}"] = done.stdout + done.stderr
+        assert AdminAPI.of(account).status("POST", "users", {"name": login, "password": "x"}) in (400, 403)
+    (tmp_path / "password").write_text("wrong")
+    for command, role in (("kv get a", "etcd"), ("topic list", "kafka"), ("flag list", "etcd")):
+        flags = [*root.connection_flags(role), "--user", login, "--password-file", tmp_path / "password"]
+        done = run(MARTLET, *command.split(), *flags, check=False)
+        assert done.returncode == 77, done
+        shown[command] = done.stderr
+
+    wait_until(lambda: not node.metric("martlet_audit_events_pending"), "the audit log")
+    shown["the audit log"] = root.cli("audit", "list", "-o", "json").stdout
+    shown["the users"] = root.cli("user", "list").stdout
+    root.cli("debug", "bundle", tmp_path / "bundle.tar.gz", check=False)
+    shown |= read_bundle(tmp_path / "bundle.tar.gz") | {"the log": node.log}
+    assert "[redacted]" in shown["nodes/n1/settings.json"]
+    leaks = [
+        f"{place}: {line}" for place, text in shown.items() for line in text.splitlines() if SECRET in line
+    ]
+    assert not leaks
