@@ -149,7 +149,7 @@ public struct DiscoveryClient: Sendable {
     /// - Returns: The new policy's revision.
     /// - Throws: ``MartletError``, with the code `invalidArgument` if the policy is invalid, or
     ///   `conflict` if the service has another revision, or if the policy leaves out the old one's
-    ///   `mtls` or `allowedCallers`; delete the old one first to remove those.
+    ///   `mtls` or `allowedCallers`; `martlet service policy set` can remove those.
     @discardableResult
     public func setPolicy(
         _ policy: ServicePolicy,
