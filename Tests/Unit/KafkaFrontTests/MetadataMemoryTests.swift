@@ -60,7 +60,10 @@ struct MetadataMemoryTests {
         )
         let shares = try #require(MetadataShares(of: authority, on: broker.shard))
         defer { shares.release() }
-        guard (try? shares.reserve(for: .tenancyChanged(change))) != nil else { return false }
+        let room = TrashRoom(try #require(broker.shard.metadata), of: authority.identity.tenant)
+        guard (try? shares.reserve(for: .tenancyChanged(change), in: room)) != nil else {
+            return false
+        }
         broker.shard.propose(.tenancyChanged(change))
         broker.turn()
         return true
