@@ -66,9 +66,8 @@ def test_the_manuals_example_gives_working_tenants_and_is_idempotent(tenants, ma
         "retention.ms: 604800000", "retention.bytes: 5000000"
     )
     changed = changed.replace("storage: 10GiB", "storage: 20GiB")
-    changes = json.loads(martlet("apply", changed, "-o", "json", env={"BILLING_PASSWORD": "third"}))[
-        "changes"
-    ]
+    output = martlet("apply", changed, "--accept=retention", "-o", "json", env={"BILLING_PASSWORD": "third"})
+    changes = json.JSONDecoder().raw_decode(output)[0]["changes"]
     assert [(c["kind"], [(f["name"], f["from"], f["to"]) for f in c["fields"]]) for c in changes] == [
         ("quotas", [("storage", str(10 << 30), str(20 << 30))]),
         ("user", [("password", "(old)", "(new)")]),
