@@ -192,7 +192,7 @@ def test_a_selection_that_is_too_long_to_store_is_unknown(make_switch):
     switch.mirror.stop()
     create_topic(switch.east, "new")
     refused = switch.run("promote", *switch.both)
-    assert "--topics and --keyspaces" in refused.stderr and "topic 'new'" in refused.stdout
+    assert "--topics and --keyspaces" in refused.stderr and "topic 'new'" in refused.stderr
 
 
 @long
