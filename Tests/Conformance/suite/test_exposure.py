@@ -23,8 +23,17 @@ with socket.create_connection((sys.argv[1], 6379), 30) as connection:
     connection.sendall(sys.stdin.buffer.read() + b"QUIT\\r\\n")
     print(connection.makefile().read())
 """
-CLUSTERS = "type.googleapis.com/envoy.config.cluster.v3.Cluster"
-ADS = "envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources"
+DISCOVER = """
+import grpc, sys
+kind = b"type.googleapis.com/envoy.config.cluster.v3.Cluster"
+request = bytes([0x12, 3, 0x0A, 1, ord("n"), 0x22, len(kind)]) + kind  # A node's ID and a type.
+method = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources"
+try:
+    list(grpc.insecure_channel(sys.argv[1]).stream_stream(method)(iter([request]), timeout=30))
+    print("succeeded")
+except grpc.RpcError as error:
+    print(error.details())
+"""
 
 
 class Hosts(ExitStack):
@@ -70,8 +79,8 @@ def requests(host):
         done = martlet(host, service, *words, check=False)
         return done.stderr if done.returncode else "succeeded"
 
-    def curl(service, path, *flags, **options):
-        return host.run(*CURL, *flags, f"{NODE}:{PORTS[service]}/{path}", check=False, **options).stdout
+    def curl(service, path, *flags):
+        return host.run(*CURL, *flags, f"{NODE}:{PORTS[service]}/{path}", check=False).stdout
 
     def redis(command):
         return host.run(sys.executable, "-c", SEND, NODE, input=command + "\r\n").stdout
@@ -84,18 +93,14 @@ def requests(host):
     yield "http", curl("http", "subjects"), "[]"
     yield "resp", redis("ECHO served"), "served\n"
     yield "resp", redis("HELLO 2"), "proto"
-    # A DiscoveryRequest with a node's ID and a type.
-    message = f"\x12\x03\x0a\x01n\x22{chr(len(CLUSTERS))}{CLUSTERS}"
-    frame = f"\0\0\0\0{chr(len(message))}{message}"
-    grpc = "--http2-prior-knowledge", "--header", "content-type: application/grpc", "--data-binary", "@-"
-    yield "xds", curl("xds", ADS, *grpc, input=frame), "grpc-status: 0"
+    yield "xds", host.run(sys.executable, "-c", DISCOVER, f"{NODE}:{PORTS['xds']}").stdout, "succeeded"
 
 
 def served(host):
     """The ports that serve the host. Every request to the others must fail with the way out."""
     outcomes = {service: set() for service in PORTS}
     for service, answer, success in requests(host):
-        is_refused = f"--allow-anonymous {service}" in answer.replace("%20", " ")
+        is_refused = f"--allow-anonymous {service}" in answer
         assert is_refused != (success in answer), answer
         outcomes[service].add(is_refused)
     assert all(len(outcome) == 1 for outcome in outcomes.values()), outcomes
@@ -129,7 +134,7 @@ def test_only_the_named_ports_serve_another_host(hosts, named):
         assert "accepts anonymous" in hosts.own.run(*DOCTOR, check=False).stdout
 
 
-def test_etcds_authentication_opens_only_its_own_keyspace(hosts):
+def test_etcds_authentication_opens_only_its_own_keyspace_while_it_is_on(hosts):
     with hosts.node("--dev", *LISTENERS):
         martlet(hosts.own, "etcd", "keyspace", "create", "open")
         for words in ("user add root:secret", "user grant-role root root", "auth enable"):
@@ -138,6 +143,18 @@ def test_etcds_authentication_opens_only_its_own_keyspace(hosts):
         assert martlet(hosts.other, "etcd", "kv", "get", "k", check=False).returncode == 77
         refused = martlet(hosts.other, "etcd", "kv", "get", "k", "--keyspace=open", check=False)
         assert "--allow-anonymous etcd" in refused.stderr
+
+        def as_root(*words):
+            hosts.own.etcdctl(f"{NODE}:2379", "--user=root:secret", *words)
+
+        watch = MARTLET, "kv", "watch", "k", f"--endpoints={NODE}:2379", "--user=root", "--timeout=30"
+        login = {"MARTLET_PASSWORD": "secret"}
+        with Process(hosts.other.command(*watch), hosts.folder / "watch.log", login) as watcher:
+            wait_until(lambda: as_root("put", "k", "before") or "before" in watcher.log, "an event")
+            as_root("auth", "disable")
+            hosts.own.etcdctl(f"{NODE}:2379", "put", "k", "afterwards")
+            wait_until(lambda: watcher.poll() is not None or "afterwards" in watcher.log, "the watch to end")
+            assert "afterwards" not in watcher.log
 
 
 def test_etcds_flags_keep_their_meaning(hosts):

@@ -88,12 +88,14 @@ import Testing
             return String(reflecting: node)
         }
         let values = """
-            true 7 3000 77s 777MiB h:7 n1=h:7 off lfu json debug password TLS1.2 TLS1.3
+            7 3000 77s 777MiB h:7 n1=h:7 off lfu json debug password TLS1.2 TLS1.3
             """.split(separator: " ")
         let unchanged = effect("")
         let exempt = ["dev", "config", "auto-compaction-mode"]
         for setting in Setting.all where !exempt.contains(setting.name) {
-            let effects = values.compactMap { effect("\(setting.flag)=\($0)") }
+            let effects = (setting.arity == .boolean ? ["true"] : values).compactMap {
+                effect("\(setting.flag)=\($0)")
+            }
             let isDefault = base == "--dev" && setting == .unsafeFileSystem
             #expect(
                 isDefault || effects.isEmpty || effects.contains { $0 != unchanged },

@@ -31,6 +31,9 @@ struct Caller: Sendable, Hashable {
     /// The client's IP address; empty if it is unknown.
     var host = ""
 
+    /// Whether the caller is served only because the keyspace has its own authentication.
+    var isProtected = false
+
     /// Whether the session saw that the cluster requires authentication.
     var isChecked: Bool { if case .unchecked = credential { false } else { true } }
 

@@ -89,6 +89,7 @@ extension ForwardedRequest {
     /// The bits of one byte; the second is sent from feature level `scale`.
     private static let tokenInUseFlag: UInt8 = 1
     private static let largeFlag: UInt8 = 2
+    private static let protectedFlag: UInt8 = 4
 
     private enum Kind: UInt8 {
         case open = 1
@@ -114,6 +115,7 @@ extension ForwardedRequest {
             var open = Open(path: path, timeoutNanoseconds: timeout, metadata: metadata)
             open.resumption = resumption
             if !reader.isAtEnd, !reader.isAtTrace { open.caller = try reader.caller() }
+            open.caller.isProtected = flags & Self.protectedFlag != 0
             if reader.isAtTrace { open.trace = try reader.trace() }
             if open.caller.isChecked, !reader.isAtEnd, try reader.byte() == Self.proofMarker {
                 open.caller.identity.proof = try LoginProof(from: &reader)
@@ -142,7 +144,8 @@ extension ForwardedRequest {
             writer.optionalBytes(open.metadata.certificateName.map { ByteSlice($0) })
             writer.flag(open.metadata.requiresLeader)
             let tokenFlag = open.metadata.isTokenInUse ? Self.tokenInUseFlag : 0
-            writer.byte(tokenFlag | (open.metadata.isLarge ? Self.largeFlag : 0))
+            let callerFlag = open.caller.isProtected ? Self.protectedFlag : 0
+            writer.byte(tokenFlag | callerFlag | (open.metadata.isLarge ? Self.largeFlag : 0))
             writer.caller(open.caller)
             if let trace = open.trace {
                 writer.byte(ForwardedTrace.marker)

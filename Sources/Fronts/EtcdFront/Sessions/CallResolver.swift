@@ -89,7 +89,7 @@ final class CallResolver {
                 guard policy.selectsKeyspace, let group = try? keyspaces.lookUp(query.keyspace),
                     context.owner(of: group) == context.shard.id, context.requiresLogin(in: group)
                 else { return nil }
-                return CallTarget(group: group, caller: unchecked)
+                return CallTarget(group: group, caller: Caller(host: query.host, isProtected: true))
             }
             let group = try keyspaces.lookUp(query.keyspace)
             return group.map { CallTarget(group: $0, caller: unchecked) }
@@ -218,7 +218,11 @@ final class CallResolver {
                     reply(failure ?? (owner.requiresLogin(in: group) ? nil : refusal))
                 }
             } completion: { (failure: GRPCStatus?) in
-                completion(failure.map { .failure($0) } ?? result)
+                let caller = Caller(host: query.host, isProtected: true)
+                completion(
+                    failure.map { .failure($0) }
+                        ?? result.map { CallTarget(group: $0.group, caller: caller) }
+                )
             }
         }
     }
