@@ -26,8 +26,11 @@ struct ProducerFailoverTests {
         }
     }
 
-    @Test(.ownCluster)
-    func anInterruptedCommitIsCompletedByRecovery() async throws {
+    /// What another transaction does between an interrupted commit and `recover()`.
+    enum Intruder: CaseIterable { case absent, commits, aborts }
+
+    @Test(.ownCluster, arguments: Intruder.allCases)
+    func anInterruptedCommitIsCompletedByRecovery(intruder: Intruder) async throws {
         try await TestCluster.withCluster { cluster in
             try await StreamsClient.withClient(
                 configuration: .patient(cluster.streamsConfiguration)
@@ -49,7 +52,19 @@ struct ProducerFailoverTests {
                 task.cancel()
                 await #expect(throws: CancellationError.self) { try await task.value }
                 try await cluster.restart(cluster.nodes[0])
-                #expect(try await producer.recover())
+                if intruder != .absent {
+                    try? await producer.withTransaction { _ in
+                        if intruder == .aborts { throw CancellationError() }
+                    }
+                }
+                if intruder == .aborts {
+                    let error = await #expect(throws: MartletError.self) {
+                        try await producer.recover()
+                    }
+                    #expect(error?.isOutcomeUnknown == true)
+                } else {
+                    #expect(try await producer.recover())
+                }
                 try await producer.withTransaction {
                     _ = try await $0.enqueue(ProducerRecord(topic: topic, value: "second"))
                 }

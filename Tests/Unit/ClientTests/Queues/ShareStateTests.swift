@@ -116,4 +116,14 @@ import Testing
         }
         #expect(results == [false, true])
     }
+
+    @Test func anUnreadablePartitionKeepsItsLocksAndIsNotDrained() throws {
+        var state = waiting()
+        state.finishFetch(at: 0, try fetched(0...0), now: .zero)
+        let lock = try take(from: &state)
+        state.forgetLeader(of: [Self.partition(0)], at: 0)
+        state.finishFetch(at: 0, ShareFetchResult(isPartial: true), now: .zero)
+        state.setLeaders([Self.partition(0): 0], topicNames: [:])
+        #expect(!state.isDrained && state.holds(lock, at: .zero))
+    }
 }
