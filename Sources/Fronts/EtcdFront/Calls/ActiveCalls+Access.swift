@@ -188,6 +188,9 @@ extension ActiveCalls {
         guard call.caller.isChecked == context.access.governs(call.caller.identity) else {
             return ErrorMapping.securityChanged
         }
+        if call.caller.isProtected, call.method.isLong, machine(call)?.isGuarded == false {
+            return ErrorMapping.securityChanged
+        }
         let isValid = !call.caller.isChecked || call.login == .server || isKeyspaceLoginValid(call)
         return isValid ? nil : ErrorMapping.invalidToken
     }
