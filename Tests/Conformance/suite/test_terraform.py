@@ -83,7 +83,7 @@ def test_the_manuals_example_from_apply_to_destroy(tenants, tofu, tmp_path):
     api.patch("tenants/acme", {"admins": ["admin", "intruder"]})
     api.patch("tenants/acme/quotas", {"storage": 1 << 30})
     api.patch("tenants/acme/quotas", {"request-rate": None}, user="*")
-    api.patch("topics/orders", {"settings": {"retention.bytes": "5000000"}}, tenant="acme")
+    api.patch("topics/orders", {"settings": {"segment.bytes": "5000000"}}, tenant="acme")
     api.patch("users/acme%2Fbilling", {"password": "changed-outside"})
     api.delete("keyspaces/acme%2Fconfig")
     tenants.sync()

@@ -101,7 +101,7 @@ struct ResourceLifecycle: Sendable {
             }
             try await type.review(&change, client)
             addOmissions(to: &change)
-            try requireConsent(to: change.losses, in: config, "set accept = ")
+            try requireConsent(to: change.losses, in: change.planned, "set accept = ")
             var response = PlanResponse(
                 plannedState: encode(change.planned),
                 requiresReplace: replacing.map { AttributePath($0) }
@@ -203,7 +203,7 @@ extension ResourceLifecycle {
         throw Problem(
             "Refusing to \(plan.action) \(subject(object))",
             plan.unaccepted.map { "\($0.description)\n" }.joined()
-                + "To keep that, \(plan.refusalFix). To proceed, \(advice)\(plan.namesToAccept)."
+                + "To proceed anyway, \(advice)\(plan.namesToAccept); otherwise \(plan.refusalFix)."
         )
     }
 
