@@ -54,6 +54,8 @@ import Testing
     init() throws {
         broker.shard.propose(.coordinatorsFounded)
         try broker.create("orders", partitions: 2)
+        // Some defaults depend on the feature level, which a new cluster has yet to raise.
+        broker.pass(milliseconds: 10_000)
     }
 
     /// Values other than the default, among which each setting has a valid one.
@@ -96,7 +98,7 @@ import Testing
     }
 
     /// What the components that settings steer are configured with, and what some requests get.
-    private func observed() throws -> String {
+    private func observed() throws -> [String] {
         let (cache, image) = (broker.front.context.metadata, try #require(broker.shard.metadata))
         var (groups, pace) = (cache.groupSettings, CleanupPace())
         let timing = groups.timings["g"] ?? groups.defaultTiming
@@ -117,7 +119,7 @@ import Testing
             image.trashRetention as Any, page.topics.map(\.partitions.count),
             fetched.sessionID != 0,
         ]
-        return "\(parts)"
+        return parts.map { "\($0)" }
     }
 
     private func hasEffect<Effect>(
@@ -130,7 +132,8 @@ import Testing
             try alter(type, resource, [setting.name: $0]) == .none && observed() != before
         }
         try alter(type, resource, [setting.name: nil])
-        try #require(try observed() == before, "\(setting.name) is not undone")
+        let differences = zip(before, try observed()).filter { $0 != $1 }
+        #expect(differences.isEmpty, "\(setting.name) is not undone: \(differences)")
         return hasChanged
     }
 
