@@ -10,10 +10,11 @@ from datetime import UTC, datetime
 import pytest
 from playwright.sync_api import expect
 
-from harness import rpc, run
+from harness import rpc, run, wait_until
 from harness.admin import AdminAPI, console_url, with_admin_api
 from harness.console import Console, chromium
 from harness.values import TINY_CACHE, hash_of, wait_for_eviction
+from released import FOURTH, stored_cluster
 
 
 @pytest.fixture(scope="module")
@@ -131,7 +132,7 @@ def test_the_console_restores_deleted_keys(tenants):
         expect(console.rows("Changes")).to_have_count(1)
         etcd.put(b"web/b", b"newer")
         console.submit()
-        expect(console.dialog.get_by_role("alert")).to_contain_text("nothing was reverted")
+        expect(console.dialog.get_by_role("alert")).to_contain_text("Nothing was reverted")
         assert etcd.get(b"web/b") == b"newer"
 
 
@@ -190,6 +191,20 @@ def test_a_keyspaces_own_user_is_limited_to_its_roles(make_cluster):
 
 
 @pytest.mark.long
+def test_a_revert_waits_until_the_upgrade_is_finalized(make_cluster):
+    cluster = stored_cluster(make_cluster, FOURTH, flags=["--hold-feature-level"])
+    cluster.start()
+    etcd = cluster.etcd()
+    good = etcd.put(b"k", b"old").header.revision
+    etcd.put(b"k", b"new")
+    assert "upgrade" in refusal(cluster, "k", "--to", good)
+    assert etcd.get(b"k") == b"new"
+    wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
+    wait_until(lambda: cluster.cli("kv", "revert", "k", "--to", good), "the revert", ignore=AssertionError)
+    assert etcd.get(b"k") == b"old"
+
+
+@pytest.mark.long
 def test_times_survive_leader_changes_and_restarts(make_cluster):
     cluster, moments = make_cluster(3), {}
     for value in "abc":
@@ -239,7 +254,7 @@ def test_a_large_revert_from_disk_reaches_watchers_and_survives_a_kill(make_clus
     moment = quiet_moment()
     cluster.cli("kv", "del", "k/", "--prefix")
     wait_for_eviction(node)
-    create = rpc.WatchCreateRequest(key=b"k/", range_end=b"k0", fragment=True)
+    create = rpc.WatchCreateRequest(key=b"k/", range_end=b"k0")
     watch = etcd.watch.Watch(iter([rpc.WatchRequest(create_request=create)]))
     before = next(watch).header.revision
     cluster.cli("kv", "revert", "k/", "--prefix", "--to", moment, "--timeout", 60)
