@@ -20,13 +20,14 @@ def compare(checks, kafka, run, refused):
     def martlet(*words, given=b""):
         return run(*words, "--endpoints", kafka, given=given)
 
-    def equal(name, outcome, wanted):
-        checks.check(f"command line, {name}", outcome == (wanted, "", 0), outcome)
+    def equal(name, outcome, wanted, note=""):
+        checks.check(f"command line, {name}", outcome == (wanted, note, 0), outcome)
 
     _topics(checks, martlet, refused, equal)
     _records(checks, martlet, refused, equal, kafka)
     _groups(checks, martlet, refused, equal, kafka)
-    equal("a topic is deleted", martlet("topic", "delete", "copy"), b"deleted topic copy\n")
+    equal("a topic is deleted", martlet("topic", "delete", "copy"), b"deleted topic copy\n",
+          f"note: to undo this, see 'martlet trash list --endpoints {kafka}'\n")
     refused(checks, "and gone", martlet("topic", "describe", "copy"), "there is no topic 'copy'", 1)
     refused(checks, "no node of Kafka's", run("topic", "list", "--endpoints", address()),
             "cannot connect to", 69)
