@@ -38,15 +38,15 @@ extension MetadataImage {
     ///
     /// Deleted topics and keyspaces do not count if `TrashPressure` will purge them for the removal.
     public func groupsWithoutMajority(on node: NodeID, down: [NodeID]) -> [String] {
-        let lost = placedGroups(on: node).filter { !hasMajority($0, down: down) }.map(\.group)
-        guard !lost.isEmpty, level ?? .first >= .safeDefaults, down.contains(node) else {
-            return lost.map(name(of:))
+        let stuck = placedGroups(on: node).filter { !hasMajority($0, down: down) }.map(\.group)
+        guard !stuck.isEmpty, level ?? .first >= .safeDefaults, down.contains(node) else {
+            return stuck.map(name(of:))
         }
         let purged = Set(
             trash.items.filter { $0.deletion.kind != .tenant && expiryPause(of: $0) == nil }
                 .flatMap(groups(of:))
         )
-        return lost.filter { !purged.contains($0) }.map(name(of:))
+        return stuck.filter { !purged.contains($0) }.map(name(of:))
     }
 
     /// Whether a majority of the replicas that have the group's data is on live members.

@@ -56,7 +56,7 @@ public struct Setting: Sendable, Hashable {
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
         heartbeat, electionTimeout, shards, memory, recordMemory, valueCache, cacheMemory,
         cacheEviction,
-        diskReserve, unsafeFileSystem, eraseAfter, usageInterval,
+        diskReserve, allowUnreliableSync, eraseAfter, usageInterval,
         metricsMaxNames, metricsPublicNames, logLevel, logFormat, slowRequestThreshold,
         traceRateLimit,
     ]
@@ -424,8 +424,8 @@ public struct Setting: Sendable, Hashable {
         "size",
         "Free disk space that topics may not use. By default a fifth of the disk, up to 1 GiB."
     )
-    static let unsafeFileSystem = Setting(
-        "unsafe-file-system",
+    static let allowUnreliableSync = Setting(
+        "allow-unreliable-sync",
         "",
         arity: .boolean,
         default: "false",

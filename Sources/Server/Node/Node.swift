@@ -90,7 +90,6 @@ public final class Node: Sendable {
         _ onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) async throws {
         let (configuration, directory) = (startup.configuration, startup.directory)
-        let certificates = startup.certificates
         let host: ShardHost
         do {
             host = ShardHost(
@@ -99,7 +98,7 @@ public final class Node: Sendable {
                 log: log,
                 timeline: timeline,
                 recovered: recovered,
-                certificates: certificates,
+                certificates: startup.certificates,
                 tokens: startup.tokens,
                 tiering: try configuration.tieringSettings(
                     unlocked: startup.keys,
@@ -133,7 +132,7 @@ public final class Node: Sendable {
                 policies: ListenerPolicy(configuration),
                 receiveBufferBytes: configuration.memory.receiveBufferBytes
             )
-            .open(certificates.listeners)
+            .open(startup.certificates.listeners)
             if let peer = configuration.peer { try await host.transport?.listen(on: peer) }
         } catch {
             await Listeners.close(listeners)
@@ -147,7 +146,7 @@ public final class Node: Sendable {
             await host.backups.schedule(every: interval, keeping: schedule.keptCount)
         }
         self.configuration = configuration
-        self.certificates = certificates
+        self.certificates = startup.certificates
         self.log = log
         self.directory = directory
         self.host = host

@@ -40,7 +40,7 @@ def test_a_file_system_with_unreliable_syncs_is_used_only_by_name(make_cluster):
     try:
         node.data = mount / "data"
         assert "on FUSE, a sync can succeed" in refusal(node)
-        node.flags += ["--unsafe-file-system"]
+        node.flags += ["--allow-unreliable-sync"]
         cluster.start().etcd().put(b"key", b"value")
         assert cluster.etcd().get(b"key") == b"value"
         node.stop()

@@ -17,7 +17,7 @@ import Testing
         listen-client-http-urls advertise-client-urls listen-metrics-urls listen-peer-urls
         initial-advertise-peer-urls initial-cluster initial-cluster-state initial-cluster-token
         peer-skip-client-san-verification self-signed-cert-validity discovery-srv discovery-srv-name
-        max-concurrent-streams join-unencrypted unsafe-file-system
+        max-concurrent-streams join-unencrypted allow-unreliable-sync
         """.split(whereSeparator: \.isWhitespace).map(String.init)
 
     private static let names =
@@ -96,7 +96,7 @@ import Testing
             let effects = (setting.arity == .boolean ? ["true"] : values).compactMap {
                 effect("\(setting.flag)=\($0)")
             }
-            let isDefault = base == "--dev" && setting == .unsafeFileSystem
+            let isDefault = base == "--dev" && setting == .allowUnreliableSync
             #expect(
                 isDefault || effects.isEmpty || effects.contains { $0 != unchanged },
                 "\(setting.flag)"

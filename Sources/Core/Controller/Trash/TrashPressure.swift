@@ -61,10 +61,10 @@ public struct TrashPressure {
         for node in fullNodes {
             // The largest trash pays, so that a tenant which deletes a lot does not evict the others' items.
             let isHeld = { holds(node, $0) }
-            let trashes = tenants.map { byTenant[$0] ?? [] }
-            let held = trashes.map { bytes(of: $0, counting: isHeld) }
+            let itemLists = tenants.map { byTenant[$0] ?? [] }
+            let held = itemLists.map { bytes(of: $0, counting: isHeld) }
             guard let largest = held.max().flatMap(held.firstIndex) else { continue }
-            purges += round(of: trashes[largest], counting: isHeld).map { TrashPurge($0, .disk) }
+            purges += round(of: itemLists[largest], counting: isHeld).map { TrashPurge($0, .disk) }
         }
         var seen: Set<TrashID> = []
         return purges.filter { seen.insert($0.item.id).inserted }

@@ -63,10 +63,7 @@ enum ControlRecordCodec {
         case .memberRemoval(let id, let step):
             writer.integer(id.number)
             writer.byte(step.rawValue)
-        case .withLiveness(let down, let record):
-            encode(founders: down, into: &writer)
-            writer.byte(kind(of: record).rawValue)
-            writer.lengthPrefixed(encode(record))
+        case .withLiveness(let down, let record): encode(record, down: down, into: &writer)
         case .withCapacities(let capacities, let record):
             ReplicaCapacityCodec.encode(capacities, record, into: &writer)
         case .withConditions(let conditions, let record):
@@ -120,6 +117,16 @@ enum ControlRecordCodec {
         case .trashChanged(let change): TrashCodec.encode(change, into: &writer)
         }
         return writer.slice
+    }
+
+    private static func encode(
+        _ record: ClusterRecord,
+        down: [NodeID],
+        into writer: inout ByteWriter
+    ) {
+        encode(founders: down, into: &writer)
+        writer.byte(kind(of: record).rawValue)
+        writer.lengthPrefixed(encode(record))
     }
 
     static func decode(_ kind: CommandKind, _ body: ByteSlice) throws(DecodeError) -> ClusterRecord

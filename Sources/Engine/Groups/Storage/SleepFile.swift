@@ -8,7 +8,7 @@ internal import MartletReplication
 /// A second copy covers the loss of the first, which a node without peers could not make up for.
 struct SleepFile<Storage: Disk> {
     private let disk: Storage
-    private let folders: [String]
+    private let copyFolders: [String]
 
     /// Nil unless this process has written all of both copies without a failure.
     private var end: Int?
@@ -16,13 +16,13 @@ struct SleepFile<Storage: Disk> {
     init(on disk: Storage, besides groupsFolder: String) {
         self.disk = disk
         let shard = groupsFolder.split(separator: "/").dropLast()
-        folders = ["clocks", "clocks.copy"].map { (shard + [$0]).joined(separator: "/") }
+        copyFolders = ["clocks", "clocks.copy"].map { (shard + [$0]).joined(separator: "/") }
     }
 
     /// Returns each group's latest record, sorted by group; no record of either copy ends a lease early.
     func load() throws(DiskError) -> [SleepReport.Record] {
         var latest: [GroupID: SleepReport.Record] = [:]
-        for folder in folders {
+        for folder in copyFolders {
             for record in try load(from: folder) {
                 let known = latest[record.group] ?? record
                 let isLater = (record.index, record.time) > (known.index, known.time)
@@ -52,7 +52,7 @@ struct SleepFile<Storage: Disk> {
             preconditionFailure("changes need a complete report before them")
         }
         do throws(DiskError) {
-            for folder in folders {
+            for folder in copyFolders {
                 if report.isComplete {
                     try replace(in: folder, with: block)
                 } else {

@@ -90,7 +90,7 @@ public struct NodeConfiguration: Sendable {
     public var joinsUnencrypted = false
 
     /// Whether the data directory may be on a file system whose syncs are unreliable.
-    public var acceptsUnsafeFileSystem = false
+    public var allowsUnreliableSync = false
 
     /// Nil unless the node accepts OIDC tokens.
     public var oidc: OIDCSettings?

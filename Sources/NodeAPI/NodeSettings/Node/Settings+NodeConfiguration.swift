@@ -49,8 +49,8 @@ extension Settings {
         try ObjectStoreSettings.checkBucketSettings(self, areUsedBy: stores)
         node.wrappingKey = try wrappingKeySource()
         node.joinsUnencrypted = try self[.joinUnencrypted]?.boolean() ?? false
-        node.acceptsUnsafeFileSystem =
-            try self[.unsafeFileSystem]?.boolean() ?? (style == .development)
+        node.allowsUnreliableSync =
+            try self[.allowUnreliableSync]?.boolean() ?? (style == .development)
         node.historyRetention = try historyRetention()
         node.progressNanoseconds = try progressNanoseconds()
         node.kafkaSessionNanoseconds =

@@ -30,11 +30,12 @@ extension DataDirectory {
         } catch {
             throw error.complaint
         }
-        if case .unreliableSync(let name) = risk, !configuration.acceptsUnsafeFileSystem {
+        if case .unreliableSync(let name) = risk, !configuration.allowsUnreliableSync {
             throw CLIError(
                 failure: "\(directory.path) is on an unsupported file system",
                 cause: "on \(name), a sync can succeed although acknowledged writes were lost",
-                fix: "use a local ext4 or XFS file system, or accept that with --unsafe-file-system"
+                fix:
+                    "use a local ext4 or XFS file system, or accept that with --allow-unreliable-sync"
             )
         }
         return directory
