@@ -344,7 +344,7 @@ def test_the_object_store_repairs_compacted_transactions(make_cluster, is_upload
 
     def compact():
         settings = ["cleanup.policy=compact", "min.cleanable.dirty.ratio=0", "max.compaction.lag.ms=1000"]
-        cluster.cli("topic", "set", "orders", *settings, "segment.ms=1000", "--yes")
+        cluster.cli("topic", "set", "orders", *settings, "segment.ms=1000", "--accept=retention")
         wait_until(lambda: marker(0) not in values(cluster, "orders"), "a compaction")
 
     def upload():

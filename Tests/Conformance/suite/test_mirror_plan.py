@@ -227,7 +227,7 @@ def test_records_from_before_a_stricter_setting_are_copied(make_switch, flags):
     values = [os.urandom(500_000), b"without a key"]
     stricter = {"max.message.bytes": "100000", "cleanup.policy": "compact"}
     produce(switch.east, create_topic(switch.east, "strict"), values)
-    switch.east.cli("topic", "set", "strict", *map("=".join, stricter.items()))
+    switch.east.cli("topic", "set", "strict", *map("=".join, stricter.items()), "--accept=retention")
     switch.resume()
     switch.mirror.stop()
     switch.operator.cli("mirror", "promote", *switch.both)

@@ -265,7 +265,7 @@ class Workload:
     def set_defaults(self, tenant):
         """Change a setting of the cluster, and one of a share group."""
         [(name, value)] = self._some(CLUSTER_SETTINGS, 1).items()
-        self.site.account().cli("cluster", "config", "set", f"{name}={value}")
+        self.site.account().cli("cluster", "config", "set", f"{name}={value}", "--accept=retention")
         self.ledger.write(("default", "cluster", name, "setting"), str(value))
         name, value = "share.delivery.count.limit", self.random.choice(["2", "10"])
         change = {"settings": [{"name": name, "value": value}]}
