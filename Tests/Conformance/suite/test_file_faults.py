@@ -201,7 +201,8 @@ class Site:
         return self.command("backup", *words, "--object-store", self.store)
 
     def configure(self, topic, settings):
-        return self.ask("topic", "set", topic, *(f"{name}={value}" for name, value in settings.items()))
+        words = (f"{name}={value}" for name, value in settings.items())
+        return self.ask("topic", "set", topic, *words, "--accept=retention")
 
     def put(self, key):
         with EtcdClient(self.node.etcd) as client:

@@ -35,7 +35,8 @@ class Churn:
         self._records = batch([(now(), None, os.urandom(128 << 10))])
         self._client = cluster.etcd()
         settings = [f"{name}={value}" for name, value in SETTINGS.items()]
-        wait_until(lambda: cluster.cli("cluster", "config", "set", *settings, "--yes"), ignore=AssertionError)
+        command = ("cluster", "config", "set", *settings, "--accept=retention")
+        wait_until(lambda: cluster.cli(*command), ignore=AssertionError)
         with closing(bulk.BulkKafka(cluster)) as kafka:
             kafka.run([bulk.create_topic(LASTING_TOPIC, 1), bulk.find_coordinator("group")])
 
