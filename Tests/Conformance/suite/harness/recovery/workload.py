@@ -123,6 +123,8 @@ class Workload:
         partitions = self.ledger.entries[*topic, "partitions"] + 1
         retry(self.site.api(tenant).patch, f"topics/{topic[2]}", {"partitions": partitions})
         self.ledger.write((*topic, "partitions"), partitions)
+        if (*topic, "queues", "workers", 0) in self.ledger.entries:
+            self.ledger.write((*topic, "queues", "workers", partitions - 1), 0)
         self.configure(topic, self._some(TOPIC_SETTINGS, 1))
 
     def _producer(self, tenant, config):
