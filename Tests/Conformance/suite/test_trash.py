@@ -295,7 +295,8 @@ def test_the_trash_gives_up_memory_and_replicas(make_cluster):
 @pytest.mark.long
 @pytest.mark.parametrize("mebibytes", [18, 28], ids=["room for two", "room for one"])
 def test_the_copy_of_a_replaced_keyspace_does_not_block_its_restore(make_cluster, tmp_path, mebibytes):
-    cluster = make_cluster(1, flags=["--memory", "128MiB", "--backup-store", tmp_path])
+    store = ["--backup-store", tmp_path, "--admin-api", "anonymous"]
+    cluster = make_cluster(1, flags=["--memory", "128MiB", *store])
     etcd, flags = cluster.etcd(), ("--endpoints", cluster.nodes[0].http, "--timeout", 60)
     for number in range(18):
         etcd.put(LARGE_KEY + b"%d" % number, b"saved")
