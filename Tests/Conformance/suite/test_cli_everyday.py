@@ -124,7 +124,8 @@ def test_a_failed_deletion_gives_each_topics_outcome(single, name):
             flags = "--endpoints", address, "--timeout", 30, "-o", "json"
             done = run(MARTLET, "topic", "delete", *names, *flags, check=False)
         outcomes = [topic["deleted"] for topic in json.loads(done.stdout)["topics"]]
-        return done.returncode, outcomes, done.stderr.splitlines()[0]
+        errors = [line for line in done.stderr.splitlines() if line.startswith("error:")]
+        return done.returncode, outcomes, errors[0]
 
     assert delete(lambda: False) == (124, [None] * 3, f"error: possibly deleted: {a}, {b}, {c}")
     outcome = delete(lambda: single.cli("topic", "delete", b))
