@@ -178,6 +178,7 @@ extension SimulationOptions {
         features = [TopicTrashWorkload.self]
         faults.removeAll { $0 == .clockLeaps }
         shard.recordMemoryBytes = 4_000
+        if seed.isMultiple(of: 3) { shard.diskReserveBytes = 200_000 }
         if seed.isMultiple(of: 2) { addReferences() }
     }
 }
