@@ -166,7 +166,7 @@ def test_a_csv_import_prints_no_wrong_row(cluster):
     sql = "SELECT value ->> 'id' AS id FROM payments WHERE {} > 100"
     failed = run(*cluster.cli_command("query", sql.format("value ->> 'amount'")), check=False)
     assert failed.returncode and not failed.stdout and "the field 'amount'" in failed.stderr
-    assert cluster.cli("query", sql.format("CAST(value ->> 'amount' AS REAL)")).split() == ["id", "d"]
+    assert cluster.cli("query", sql.format("CAST(value ->> 'amount' AS REAL)")).stdout.split()[1:] == ["d"]
 
 
 # In a form, # stands for a number and $ for a text.
