@@ -67,10 +67,7 @@ final class TenantsWorkload: SimulationComponent, Workload, TurnObserver {
         if records.isEmpty, let tenant = image.tenancy[name: random.pick(Self.tenants)] {
             let isRestored = !isFaulty || random.happens(permille: 350)
             records = (isRestored ? restore(tenant) : restrict(tenant)).map { .tenancyChanged($0) }
-            // A full disk would purge the tenant, whose users would then be strangers to its successor.
-            if !isRestored, !tenant.isDefault, !options.has(.diskFull), !options.has(.spaceErrors),
-                random.happens(permille: 150)
-            {
+            if !isRestored, !tenant.isDefault, random.happens(permille: 150) {
                 let deletion = TrashItem.Deletion(.tenant, tenant.name, at: 0, until: .max)
                 records = [.trashChanged(.deleted(deletion))]
             }
