@@ -223,9 +223,11 @@ import Testing
         )
         try corrupt("a", at: 1, 2, 3)
         cluster.stop(other)
-        for given in [value("b"), value("a")] {
+        for succeeds in [false, true] {
+            var compare = Compare(target: .value, key: "a", targetUnion: .value(value("b")))
+            if succeeds { compare.result = .notEqual }
             let request = TxnRequest(
-                compare: [Compare(target: .value, key: "a", targetUnion: .value(given))],
+                compare: [compare],
                 success: [RequestOp(request: .requestPut(PutRequest(key: "a", ignoreValue: true)))],
                 failure: [RequestOp(request: .requestPut(PutRequest(key: "differs")))]
             )
