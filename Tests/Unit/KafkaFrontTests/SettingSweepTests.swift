@@ -54,8 +54,6 @@ import Testing
     init() throws {
         broker.shard.propose(.coordinatorsFounded)
         try broker.create("orders", partitions: 2)
-        // Some defaults depend on the feature level, which a new cluster has yet to raise.
-        broker.pass(milliseconds: 10_000)
     }
 
     /// Values other than the default, among which each setting has a valid one.
@@ -111,6 +109,9 @@ import Testing
         var fetch = FetchRequest(allOf: "orders")
         (fetch.sessionEpoch, fetch.maxWaitMs) = (0, 0)
         let fetched: FetchResponse = try Client(broker).ask(fetch, version: 12)
+        // The broker's random numbers only count up, so the next session would get the same ID.
+        (fetch.sessionID, fetch.sessionEpoch) = (fetched.sessionID, -1)
+        let _: FetchResponse = try Client(broker).ask(fetch, version: 12)
         let parts: [Any] = [
             groups, timing, pace, cache.transactionSettings, cache.limits,
             cache.clusterSettings.topicDefaults, cache.clusterSettings.partitionCount,
