@@ -95,7 +95,9 @@ package struct EtcdTarget {
         return CommandFailure(
             error.isDenial ? .denied : isTimeout ? .timedOut : .failure,
             failure: parts[0],
-            cause: "the server rejected the request (gRPC status \(status.code))",
+            cause: isTimeout
+                ? "the cluster did not answer in time, so a write may still take effect"
+                : "the server rejected the request (gRPC status \(status.code))",
             fix: parts.count == 2 ? parts[1] : advice(status)
         )
     }
