@@ -343,6 +343,31 @@ import Testing
         #expect(try queue.stored().logStartOffset == Offset(3))
     }
 
+    @Test(arguments: [false, true])
+    func retentionWaitsForAGroupThatNeverFetched(hasLeft: Bool) throws {
+        let queue = try Queue()
+        for epoch: Int32 in hasLeft ? [0, -1] : [0] {
+            let beat = ShareGroupHeartbeatRequest(
+                groupID: "workers",
+                memberID: "a",
+                memberEpoch: epoch,
+                subscribedTopicNames: epoch == 0 ? ["jobs"] : nil
+            )
+            let response: ShareGroupHeartbeatResponse = try queue.admin.ask(beat, version: 1)
+            try #require(response.errorCodes == [])
+        }
+        try queue.addPartition()
+        #expect(try queue.stored().shareGroupIDs.count == 1)
+        for index: Int32 in 0...1 { try queue.produce(1, partition: index, age: 8 * 86_400_000) }
+        queue.broker.pass(milliseconds: 11_000)
+        try #require(
+            try queue.broker.configure(["log.retention.check.interval.ms": "1000"]) == .none
+        )
+        queue.pass(milliseconds: 8_000)
+        #expect(try (0...1).map { try queue.stored($0).logStartOffset } == [.zero, .zero])
+        #expect(try ShareClient(queue.broker).fetch() == ["0-0#1", "0-0#1"])
+    }
+
     @Test func progressChangesOnlyWhileTheGroupIsEmpty() throws {
         let queue = try Queue()
         let member = try ShareClient(queue.broker)

@@ -29,8 +29,8 @@ extension Limits {
     /// The time between two retries of a group's failing records in one partition.
     static let shareFailingRecordNanoseconds: UInt64 = 250_000_000
 
-    /// The time between two checks for partitions that were added while a group had no members.
-    static let shareIdleGroupCheckNanoseconds: UInt64 = 10_000_000_000
+    /// The time between two checks for partitions in which a group has not been started.
+    static let shareStartCheckNanoseconds: UInt64 = 10_000_000_000
 
     /// The least time between two of a shard's warnings about records that a group will never process.
     static let shareLossWarningNanoseconds: UInt64 = 10_000_000_000

@@ -48,7 +48,9 @@ struct ShareGroupHandler: CoordinatorHandler {
         let catalog = coordinators.catalog(of: call.scope.tenant.name)
         coordinator.heartbeat(beat, catalog: catalog, timing: settings.timing) { [beat] error in
             if let error { return fail(ShareError(coordinator: error)) }
-            ShareTopicStarter(context: context).startSubscribed(of: group, coordinator) {
+            let starter = context.shares.starter
+            starter.startSubscribed(of: group, coordinator) {
+                if beat.subscription != nil { starter.startRemaining(of: group, coordinator) }
                 switch coordinator.answer(to: beat) {
                 case .failure(let error): fail(ShareError(coordinator: error))
                 case .success(let answer):

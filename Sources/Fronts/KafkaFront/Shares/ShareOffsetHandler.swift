@@ -214,6 +214,7 @@ struct ShareOffsetHandler: CoordinatorHandler {
             switch frozen {
             case .failure(let error): finish(.failure(ShareError(coordinator: error)))
             case .success(let record):
+                context.shares.starter.forget(id)
                 run(steps(record), of: id) { results in
                     let codes = results.map(\.code)
                     coordinator.unfreeze(id, applying: conclusion(record, codes)) { error in

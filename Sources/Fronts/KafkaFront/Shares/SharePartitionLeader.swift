@@ -63,14 +63,17 @@ final class SharePartitionLeader: RequestHandler {
     }
 
     unowned let context: HandlerContext
+    let starter: ShareTopicStarter
     private var sharesByKey: [Key: Share] = [:]
     private var nextCheck = Instant.zero
-    private var nextIdleGroupCheck = Instant.zero
 
     /// For each partition that has served a share group, the term whose metadata read has started or ended.
     private var metadataReads: [GroupID: (term: Term, hasEnded: Bool)] = [:]
 
-    init(context: HandlerContext) { self.context = context }
+    init(context: HandlerContext) {
+        self.context = context
+        starter = ShareTopicStarter(context: context)
+    }
 
     func probe(_ id: GroupID, for caller: ShareCaller) -> ShareProbe {
         guard let (share, partition) = find(caller.group, in: id) else {
@@ -249,10 +252,7 @@ final class SharePartitionLeader: RequestHandler {
 
     /// Expires locks, writes dead letters, and forgets the groups that are not in use.
     func tick() {
-        if now >= nextIdleGroupCheck {
-            nextIdleGroupCheck = now + Limits.shareIdleGroupCheckNanoseconds
-            ShareTopicStarter(context: context).startIdleGroups()
-        }
+        starter.tick()
         guard !sharesByKey.isEmpty, now >= nextCheck else { return }
         nextCheck = now + Limits.shareCheckNanoseconds
         for key in sharesByKey.keys.sorted() {

@@ -7,8 +7,16 @@ internal import MartletKafkaWire
 internal import MartletModel
 
 /// Starts share groups in partitions from which no member has fetched, on their coordinators' shard.
-struct ShareTopicStarter: RequestHandler {
+///
+/// Retention and the lag metric see a group only in the partitions where it has progress.
+final class ShareTopicStarter: RequestHandler {
     unowned let context: HandlerContext
+    private var nextCheck = Instant.zero
+
+    /// For each group, the topics in all of whose partitions it has been or is being started.
+    private var started: [ByteSlice: [CatalogTopic]] = [:]
+
+    init(context: HandlerContext) { self.context = context }
 
     /// Applies `share.auto.offset.reset` to the topics that a group has just subscribed to, and assigns them.
     ///
@@ -19,71 +27,85 @@ struct ShareTopicStarter: RequestHandler {
         completion: @escaping () -> Void
     ) {
         guard let record = coordinator.group(id), !record.isEmpty,
-            case let topics = record.topics.filter({ $0.partitionCount == 0 }), !topics.isEmpty
+            case let topics = current(record.topics.filter { $0.partitionCount == 0 }),
+            !topics.isEmpty
         else { return completion() }
         let operation = SharePeerRequest.Operation.start(
             appliesOffsetReset: true,
             stamp: record.stamp
         )
-        send(operation, toNewPartitionsOf: topics, of: id, attempts: Limits.shareAdminAttemptsMax) {
-            coordinator.assign($0, to: id, completion: completion)
+        send(operation, to: topics, of: id, attempts: Limits.shareAdminAttemptsMax) {
+            coordinator.assign($0 ? topics : [], to: id, completion: completion)
         }
     }
 
-    /// Starts the groups without members in added partitions, so that retention and the lag metric see them.
-    func startIdleGroups() {
-        guard shard.hasSafeQueues else { return }
-        for coordinator in coordinators.shareCoordinators {
-            for id in coordinator.groupIDs {
-                guard let record = coordinator.group(id), record.isEmpty,
-                    !expandedTopics(of: record).isEmpty
-                else { continue }
-                // Progress that arrived after the group's deletion would stay for good.
-                coordinator.freeze(id, adding: nil) { frozen in
-                    guard case .success(let record) = frozen else { return }
-                    send(
-                        .start(appliesOffsetReset: false, stamp: record.stamp),
-                        toNewPartitionsOf: expandedTopics(of: record),
-                        of: id,
-                        attempts: 1
-                    ) {
-                        coordinator.assign($0, to: id) { coordinator.unfreeze(id) { _ in } }
-                    }
+    /// Starts a group at the log start wherever it has no progress; `tick` tries again after a failure.
+    func startRemaining(of id: ByteSlice, _ coordinator: ShareCoordinatorRuntime) {
+        let assigned = { [self] (record: ShareGroupRecord) in
+            current(record.topics.filter { $0.partitionCount > 0 })
+        }
+        guard shard.hasSafeQueues, let record = coordinator.group(id),
+            assigned(record) != started[id] ?? []
+        else { return }
+        let start = { [self] (record: ShareGroupRecord, finish: @escaping () -> Void) in
+            let topics = assigned(record)
+            started[id.compacted] = topics
+            let stamp = record.stamp
+            send(.start(appliesOffsetReset: false, stamp: stamp), to: topics, of: id, attempts: 1) {
+                [self] isDone in
+                if !isDone { forget(id) }
+                let expanded = topics.filter {
+                    $0.partitionCount > coordinator.group(id)?.topic($0.name)?.partitionCount ?? 0
                 }
+                coordinator.assign(expanded, to: id, completion: finish)
             }
         }
+        guard record.isEmpty else { return start(record) {} }
+        // Progress that arrived after the group's deletion would stay for good.
+        coordinator.freeze(id, adding: nil) { frozen in
+            guard case .success(let record) = frozen else { return }
+            start(record) { coordinator.unfreeze(id) { _ in } }
+        }
     }
 
-    private func expandedTopics(of record: ShareGroupRecord) -> [CatalogTopic] {
-        record.topics.filter { $0.partitionCount > 0 && !newPartitions(of: $0).isEmpty }
+    /// Notes that a group may lack progress that it had.
+    func forget(_ id: ByteSlice) { started[id] = nil }
+
+    func tick() {
+        guard now >= nextCheck else { return }
+        nextCheck = now + Limits.shareStartCheckNanoseconds
+        let led = Set(coordinators.shareCoordinators.flatMap(\.groupIDs))
+        started = started.filter { led.contains($0.key) }
+        for coordinator in coordinators.shareCoordinators {
+            for id in coordinator.groupIDs { startRemaining(of: id, coordinator) }
+        }
     }
 
-    /// The partitions that a group's record of the topic lacks.
-    private func newPartitions(of topic: CatalogTopic) -> [GroupID] {
+    /// The topics that still exist, with their current partition counts.
+    private func current(_ topics: [CatalogTopic]) -> [CatalogTopic] {
+        topics.map {
+            CatalogTopic(name: $0.name, id: $0.id, partitionCount: Int32(partitions(of: $0).count))
+        }.filter { $0.partitionCount > 0 }
+    }
+
+    private func partitions(of topic: CatalogTopic) -> [GroupID] {
         guard let current = shard.metadata?.topic(TopicID(catalogID: topic.id)), !current.isDeleted
         else { return [] }
-        return current.partitions.dropFirst(Int(topic.partitionCount)).map(\.group)
+        return current.partitions.map(\.group)
     }
 
-    /// Calls `completion` with the topics and their new partition counts, or with none after a failure.
+    /// Calls `completion` with false if a partition has to be asked again.
     private func send(
         _ operation: SharePeerRequest.Operation,
-        toNewPartitionsOf topics: [CatalogTopic],
+        to topics: [CatalogTopic],
         of id: ByteSlice,
         attempts: Int,
-        completion: @escaping ([CatalogTopic]) -> Void
+        completion: @escaping (Bool) -> Void
     ) {
-        var (requests, started) = ([SharePeerRequest](), [CatalogTopic]())
-        for var topic in topics {
-            let partitions = newPartitions(of: topic)
-            requests += partitions.map { SharePeerRequest($0, operation) }
-            topic.partitionCount += Int32(clamping: partitions.count)
-            if !partitions.isEmpty { started.append(topic) }
-        }
+        let requests = topics.flatMap(partitions).map { SharePeerRequest($0, operation) }
         SharePeers(context: context).send(requests, of: id, attempts: attempts) { results in
             // A partition that has too many groups reports that to the members' fetches.
-            let isDone = results.allSatisfy { $0.code == .none || $0.code == .policyViolation }
-            completion(isDone ? started : [])
+            completion(results.allSatisfy { $0.code == .none || $0.code == .policyViolation })
         }
     }
 }
