@@ -134,6 +134,12 @@ struct Consume: AsyncParsableCommand {
         if let group, from != .start, try await !start(group, at: starts, client) {
             configuration.initialOffsets = [:]
         }
+        if case .offset(let offset) = from {
+            for (partition, start) in configuration.initialOffsets where start > offset {
+                Self.warn(of: partition, skipping: offset..<start)
+            }
+        }
+        configuration.onSkip = { Self.warn(of: $0, skipping: $1) }
         configuration.endOffsets = follow ? nil : ends.byPartition(of: topic)
         configuration.isolation = uncommitted ? .readUncommitted : .readCommitted
         configuration.commitPolicy = .manual
@@ -146,6 +152,15 @@ struct Consume: AsyncParsableCommand {
                 try await consumer.commitIfPossible()
             }
         }
+    }
+
+    private static func warn(
+        of partition: MartletClient.TopicPartition,
+        skipping offsets: Range<Int64>
+    ) {
+        Output.warn(
+            "skipped offsets \(offsets.lowerBound) to \(offsets.upperBound - 1) of partition \(partition.partition), which retention or a trim has deleted"
+        )
     }
 
     /// Commits where a new group starts, so that a partition without an offset is one that was added later.

@@ -49,6 +49,9 @@ public struct ConsumerConfiguration: Sendable {
     /// Applies to partitions without a committed or initial offset, and to offsets out of range.
     public var offsetReset = OffsetReset.earliest
 
+    /// Called with the offsets that `offsetReset` passes over after a position was out of range.
+    package var onSkip: (@Sendable (TopicPartition, Range<Int64>) -> Void)?
+
     /// Where partitions without a committed offset start.
     public var initialOffsets: [TopicPartition: Int64] = [:]
 

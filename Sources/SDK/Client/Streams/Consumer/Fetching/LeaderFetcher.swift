@@ -115,7 +115,11 @@ struct LeaderFetcher: Sendable {
                 guard let query = unanswered.removeValue(forKey: partition),
                     try isSuccess(answer.errorCode, for: partition)
                 else { continue }
-                try context.state.update { try $0.partitions.resolve(query, to: answer.offset) }
+                let skipped = try context.state.update {
+                    try $0.partitions.resolve(query, to: answer.offset)
+                    return $0.partitions.takeSkipped(of: partition)
+                }
+                if let skipped { context.configuration.onSkip?(partition, skipped) }
             }
         }
         if let missing = unanswered.keys.first {
@@ -198,10 +202,6 @@ struct LeaderFetcher: Sendable {
             // The topic may have been recreated, which only the metadata tells.
             state.partitions.setLeader(of: fetch.partition, to: nil)
         }
-        context.logger.warning(
-            "consumer's offset is no longer in the log, so offsetReset applies",
-            metadata: ["partition": "\(fetch.partition)", "offset": "\(fetch.offset)"]
-        )
     }
 }
 

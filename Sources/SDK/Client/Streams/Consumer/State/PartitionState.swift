@@ -45,6 +45,9 @@ struct PartitionState: Sendable {
     /// The high watermark, or the last stable offset with `readCommitted`, as of the last fetch.
     var endOffset: Int64?
 
+    /// The next offset to return when the position was found out of range, until the next seek.
+    var lostOffset: Int64?
+
     var leader: Int32?
     var isPaused = false
 

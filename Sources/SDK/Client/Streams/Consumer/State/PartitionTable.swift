@@ -97,6 +97,7 @@ struct PartitionTable: Sendable {
     mutating func seek(_ partition: TopicPartition, to position: PartitionState.Position) {
         discardBuffer(of: [partition])
         states[partition]?.epoch = version
+        states[partition]?.lostOffset = nil
         move(partition, to: position)
     }
 
@@ -191,6 +192,15 @@ extension PartitionTable {
             )
         }
         seek(fetch.partition, to: .unknown(lookup))
+        states[fetch.partition]?.lostOffset = progress.returned
+    }
+
+    /// The offsets that a reset has passed over, once, when its new position is known.
+    mutating func takeSkipped(of partition: TopicPartition) -> Range<Int64>? {
+        guard let next = states[partition]?.progress?.returned,
+            let lost = states[partition]?.lostOffset.take(), lost < next
+        else { return nil }
+        return lost..<next
     }
 
     private mutating func startWithoutCommit(_ partition: TopicPartition) throws(MartletError) {
