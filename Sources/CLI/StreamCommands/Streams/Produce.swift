@@ -89,6 +89,9 @@ struct Produce: AsyncParsableCommand {
         if recordKey != nil, csv.keyColumn != nil {
             throw ValidationError("--record-key and --key-column cannot be combined.")
         }
+        if input == .json, keySeparator != nil {
+            throw ValidationError("--input json takes the key from a field, not --key-separator.")
+        }
         if input != .csv, csv.isGiven { throw ValidationError("The CSV options need --input csv.") }
         if input == .csv, null || !values.isEmpty || keySeparator != nil {
             throw ValidationError(
@@ -98,9 +101,6 @@ struct Produce: AsyncParsableCommand {
     }
 
     func run() async throws {
-        if input == .json, keySeparator != nil {
-            Output.warn("--key-separator has no effect with --input json")
-        }
         let table = try input == .csv ? readTable() : nil
         try await kafka.withClient { client in
             try await client.withWriter(to: topic, compression: compression) { producer in
