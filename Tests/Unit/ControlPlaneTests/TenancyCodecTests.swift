@@ -2,6 +2,7 @@ import MartletBytes
 import MartletControlPlane
 import MartletController
 import MartletModel
+import MartletReplication
 import Testing
 
 struct TenancyCodecTests {
@@ -126,6 +127,41 @@ struct TenancyCodecTests {
             """
         #expect(Base64.encode(image.encoded).text == fixture)
         #expect(try MetadataImage(decoding: image.encoded) == image)
+    }
+
+    @Test func deletionsOfUsersAndTenantsKeepTheirBytes() throws {
+        var controller = Controller()
+        _ = controller.apply(
+            .membersFounded([MemberRecord(id: NodeID(1), peerURLs: ["http://a:1"])])
+        )
+        let group = TenancyChange.accessChanged(
+            .default,
+            .groupSet(UserGroup("g", members: ["bob"]))
+        )
+        for change in Self.changes + [group] { _ = controller.apply(.tenancyChanged(change)) }
+        let commands: [(ClusterRecord, [UInt8])] = [
+            (.ownerDeleted(.user("bob"), at: 300), [0, 3, 0x62, 0x6f, 0x62, 0xac, 2]),
+            (.ownerDeleted(.tenant("acme"), at: 301), [1, 4, 0x61, 0x63, 0x6d, 0x65, 0xad, 2]),
+        ]
+        for (record, bytes) in commands {
+            let (kind, body) = record.command
+            #expect(kind.rawValue == 117 && body.array == bytes)
+            #expect(CommandCatalog()[kind] == .safeDefaults)
+            #expect(try ClusterRecord(kind, decoding: ByteSlice(bytes)) == record)
+            _ = controller.apply(record)
+        }
+        let fixture = """
+            AAAAAP8DAAAAAAAAAAAAAAAAAAAAAAAAAOkHAwAAAAAAAQAAAAAHZGVmYXVsdAIAAAECAXQDB0dyb3VwOmcK\
+            MTAuMC4wLjAvOAMBAAABAWcBA2FubgI2dXNlci00NTAzNTk5NjI3MzcwNDk2LTgxYjYzN2Q4ZmNkMmM2ZGE2\
+            MzU5ZTY5NjMxMTNhMTE3rAIAADh0ZW5hbnQtNDUwMzU5OTYyNzM3MDQ5Ni04MjJiMzNhZDg3YzE0OGEwYTIw\
+            YTViYTdjZDVlYmNhYa0CAAA=
+            """
+        let bytes = try #require(Base64.decode(Array(fixture.utf8)))
+        let image = try MetadataImage(decoding: ByteSlice(bytes))
+        let stored = image.tenancy.defaultTenant.access.revocations
+        #expect(Set(stored.map(\.credential.kind)) == [.user, .tenant])
+        #expect(stored == controller.image.tenancy.defaultTenant.access.revocations)
+        #expect(Base64.encode(image.encoded).text == fixture)
     }
 
     @Test func aSnapshotWithClientQuotasOpens() throws {
