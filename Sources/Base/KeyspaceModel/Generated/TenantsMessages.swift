@@ -134,10 +134,17 @@ public struct DescribeTenantRequest: Sendable, Equatable {
     public var name: String
     /// Fail as this request would, without executing it; an older server ignores it.
     public var dryRun: UpdateTenantRequest?
+    /// The same for a user's deletion.
+    public var dryRunDeletion: DeleteUserRequest?
 
-    public init(name: String = "", dryRun: UpdateTenantRequest? = nil) {
+    public init(
+        name: String = "",
+        dryRun: UpdateTenantRequest? = nil,
+        dryRunDeletion: DeleteUserRequest? = nil
+    ) {
         self.name = name
         self.dryRun = dryRun
+        self.dryRunDeletion = dryRunDeletion
     }
 }
 

@@ -115,37 +115,11 @@ struct Users: AsyncParsableCommand {
             }
         }
 
-        /// A user that logs in by certificate or token has no password, and exists by its grants.
-        private func exists(_ login: String, _ client: EtcdClient) async throws -> Bool {
-            if try await client.users().contains(where: { $0.name == login }) { return true }
-            let prefix = login.contains("/") ? String(login.prefix { $0 != "/" }) : nil
-            guard let tenant = try? await client.describeTenant(prefix) else { return false }
-            let user = tenant.localName(of: login)
-            if tenant.admins.contains(user) { return true }
-            return try await client.acls(tenant: prefix).acls.contains {
-                !$0.isDeny && [user, "User:" + user].contains($0.user)
-            }
-        }
-
-        /// Fails as the deletion would, and returns the caller's tenant, which only its admins may read.
-        private func check(_ client: EtcdClient) async throws -> TenantSummary {
-            let tenant = try await client.describeTenant("")
-            let local = tenant.localName(of: name)
-            guard try await exists(local, client) else {
-                throw CommandFailure(
-                    failure: "cannot delete user '\(Redaction.user(name))'",
-                    cause: "there is no such user",
-                    fix: "martlet user list"
-                )
-            }
-            guard tenant.id == 0, tenant.admins == [local],
-                try await client.securityStatus().requiresAuthentication
-            else { return tenant }
-            throw CommandFailure(
-                failure: "cannot delete user '\(name)'",
-                cause: "it is the cluster's only admin",
-                fix: "add another admin first; see 'martlet tenant update --help'"
-            )
+        /// Fails as the deletion would, and returns the caller's tenant.
+        private func check(_ client: EtcdClient) async throws -> TenantSummary? {
+            let request = DescribeTenantRequest(dryRunDeletion: DeleteUserRequest(name: name))
+            let response: TenantResponse = try await client.call(.describeTenant, request)
+            return response.tenant
         }
     }
 }

@@ -42,6 +42,7 @@ extension DescribeTenantRequest: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<TenantSummary> {
         if let dryRun { _ = try DryRun(dryRun).plan(in: context) }
+        if let dryRunDeletion { _ = try DryRun(dryRunDeletion).plan(in: context) }
         return Plan(TenantSummary(try context.tenant(name), in: context.image))
     }
 }

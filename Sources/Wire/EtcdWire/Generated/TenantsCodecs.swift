@@ -279,6 +279,7 @@ extension DescribeTenantRequest: WireMessage, MergingMessage {
             switch tag {
             case 10: try reader.read(&name)
             case 18: try reader.read(&dryRun)
+            case 26: try reader.read(&dryRunDeletion)
             default: try reader.skip(tag)
             }
         }
@@ -288,12 +289,14 @@ extension DescribeTenantRequest: WireMessage, MergingMessage {
         var length = 0
         length += WireLength.field(1, name)
         length += WireLength.field(1, dryRun)
+        length += WireLength.field(1, dryRunDeletion)
         return length
     }
 
     public func encode(into writer: inout ByteWriter) {
         writer.field(10, name)
         writer.field(18, dryRun)
+        writer.field(26, dryRunDeletion)
     }
 }
 
