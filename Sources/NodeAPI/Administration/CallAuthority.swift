@@ -17,8 +17,14 @@ public struct CallAuthority: Sendable {
     /// Whether the caller has the role root in the default keyspace, and that has authentication enabled.
     public let hasRootRole: Bool
 
-    /// The caller's ACLs; nil in a cluster that does not require authentication.
+    /// The caller's ACLs; nil for a keyspace's own user that is no admin.
     public let permissions: Permissions?
+
+    /// Whether the caller is an admin only because the cluster has neither kind of authentication.
+    private var isOpen = false
+
+    /// Whether only a deny rule keeps the caller from being an admin; it may still list and remove ACLs.
+    public var isDeniedAdmin: Bool { isOpen && !isClusterAdmin }
 
     public init(
         identity: Identity,
@@ -48,11 +54,26 @@ public struct CallAuthority: Sendable {
         )
     }
 
+    /// Everyone is an admin of a cluster that has neither kind of authentication, unless a rule denies it.
+    public init(inOpenCluster tenancy: Tenancy, of identity: Identity, from host: String) {
+        let permissions = Permissions(of: identity, from: host, in: tenancy)
+        let isAdmin = !permissions.denies(.alter, .cluster)
+        self.init(
+            identity: identity,
+            host: host,
+            isClusterAdmin: isAdmin,
+            isTenantAdmin: isAdmin,
+            hasRootRole: false,
+            permissions: permissions
+        )
+        isOpen = true
+    }
+
     /// Whether the caller may do this in its own tenant; a cluster admin needs no allow rule.
     ///
     /// The right to create in the cluster covers every name.
     public func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
-        if isClusterAdmin, resource.type == .cluster { return true }
+        if isClusterAdmin, !isOpen, resource.type == .cluster { return true }
         guard let permissions else { return isClusterAdmin }
         guard !permissions.denies(operation, resource) else { return false }
         return isClusterAdmin || permissions.allows(operation, resource)

@@ -76,7 +76,10 @@ public struct SystemKeyspace: Sendable {
     }
 
     private func client(_ identity: Identity, _ host: String) -> NodeClient {
-        node.client(as: identity.service, from: SessionPeer(host: host, isLoopback: false))
+        var service = identity.service
+        // Otherwise a rule that denies anonymous callers one resource would deny them all.
+        if identity.isAnonymous { service.isService = true }
+        return node.client(as: service, from: SessionPeer(host: host, isLoopback: false))
     }
 
     private func create(for tenant: TenantID) async throws {

@@ -102,11 +102,14 @@ struct KeyspaceCalls: Sendable {
 
     /// The identity for a tenant's keyspaces.
     ///
-    /// In a secured cluster, the sessions have checked their callers' ACLs on the keyspace. In another, a
+    /// The sessions have checked their callers' ACLs on the keyspace. In a cluster that is not secured, a
     /// keyspace may have users of its own, whom the cache does not know; it then rejects the cache too.
     static func identity(in tenant: TenantID, on node: LocalNode) async -> Identity {
         let isSecured = await node.metadata()?.tenancy.requiresAuthentication == true
-        return isSecured || tenant != .default ? .maintenance(in: tenant) : .anonymous
+        guard !isSecured, tenant == .default else { return .maintenance(in: tenant) }
+        var service = Identity.anonymous
+        service.isService = true
+        return service
     }
 
     /// Returns a new fence that allows `writes`.

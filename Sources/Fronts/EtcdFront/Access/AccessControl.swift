@@ -13,8 +13,7 @@ final class AccessControl {
         /// The ACLs' rights in the keyspace; empty unless the caller is a cluster identity.
         var rights: KeyspaceRights = []
 
-        /// Whether the tenant has deny rules, which also bind the keyspace's own users.
-        var hasDenyRules = false
+        /// What deny rules withhold; they also bind anonymous callers and the keyspace's own users.
         var denied: KeyspaceRights = []
         var isTenantAdmin = false
         var login = LoginStatus.deferred
@@ -32,6 +31,7 @@ final class AccessControl {
     private var currentTenancy = Tenancy()
     private var currentUsers = UserTable()
     private var trash = Trash()
+    private var anyTenantDenies = false
     private var accessVersion: UInt64 = 0
     private var grants: [Key: Grant] = [:]
 
@@ -51,6 +51,11 @@ final class AccessControl {
 
     /// Whether the cluster's rules decide for this caller, rather than only a keyspace's own users.
     func governs(_ identity: Identity?) -> Bool { isRequired || identity?.has(.fullAccess) == true }
+
+    var hasDenyRules: Bool {
+        refresh()
+        return anyTenantDenies
+    }
 
     var tenancy: Tenancy {
         refresh()
@@ -96,9 +101,8 @@ final class AccessControl {
         let login = login(of: caller)
         var grant = Grant(failure: login.error.map { status(of: $0, for: caller) }, login: login)
         let tenant = currentTenancy[caller.identity.tenant]
-        grant.hasDenyRules = tenant?.acls.contains { !$0.isAllowed } == true
         let hasRights = grant.failure == nil && caller.isClusterIdentity
-        if hasRights || grant.hasDenyRules {
+        if hasRights || anyTenantDenies {
             let stored =
                 key.group == .defaultKeyspace
                 ? KeyspaceName.ofDefault : shard.metadata?.keyspace(of: key.group)?.name
@@ -152,6 +156,7 @@ final class AccessControl {
         if image.trash != trash { (trash, grants, last.group) = (image.trash, [:], nil) }
         guard pipeline.accessVersion != accessVersion else { return }
         (currentTenancy, currentUsers) = (image.tenancy, image.users)
+        anyTenantDenies = currentTenancy.tenants.contains { $0.acls.contains { !$0.isAllowed } }
         accessVersion = pipeline.accessVersion
         (grants, last.group) = ([:], nil)
     }

@@ -16,7 +16,9 @@ extension ActiveCalls {
     func denial(of call: Call) -> GRPCStatus? {
         guard call.method.policy != .open else { return nil }
         if let status = credentialFailure(of: call) { return status }
-        guard let grant = grant(of: call) else { return nil }
+        guard let grant = grant(of: call) else {
+            return isDeniedWithoutLogin(call) ? ErrorMapping.permissionDenied : nil
+        }
         return context.pipeline.recheck(call.request.identity, grant.login, whileCatchingUp: true) {
             policyAllows(call, grant)
         }.map { status(of: $0, grant) }
@@ -38,7 +40,9 @@ extension ActiveCalls {
             cost,
             returnsData: returnsData(),
             whileCatchingUp: true,
-            isAllowed: { grant.map { policyAllows(call, $0) } ?? true }
+            isAllowed: {
+                grant.map { policyAllows(call, $0) } ?? (isDeferred || !isDeniedWithoutLogin(call))
+            }
         ).map { status(of: $0, grant) }
     }
 
@@ -57,11 +61,10 @@ extension ActiveCalls {
 
     /// Throws if the ACLs withhold one of these rights in the call's keyspace.
     func require(_ rights: @autoclosure () -> KeyspaceRights, _ call: Call) throws(KeyspaceError) {
-        guard call.login == .server || call.caller.isChecked else { return }
-        let grant = context.access.grant(of: call.caller, in: call.group)
         let isAllowed =
             call.login == .server
-            ? grant.rights.isSuperset(of: rights()) : !isDenied(rights(), call, grant)
+            ? context.access.grant(of: call.caller, in: call.group).rights.isSuperset(of: rights())
+            : !isDenied(rights(), call)
         guard isAllowed else { throw .access(.permissionDenied) }
     }
 
@@ -97,9 +100,16 @@ extension ActiveCalls {
     func authority(of call: Call) -> CallAuthority {
         let caller = call.caller
         let isClusterAdmin = isClusterAdmin(call)
+        if isClusterAdmin, !context.access.isRequired, !caller.isChecked, !hasRootRole(call) {
+            return CallAuthority(
+                inOpenCluster: context.access.tenancy,
+                of: call.request.identity,
+                from: caller.host
+            )
+        }
         let identity = caller.isClusterIdentity ? caller.identity : call.request.identity
         let permissions =
-            (caller.isClusterIdentity || isClusterAdmin) && context.access.isRequired
+            caller.isClusterIdentity && context.access.isRequired || isClusterAdmin
             ? Permissions(of: identity, from: caller.host, in: context.access.tenancy) : nil
         return CallAuthority(
             identity: call.request.identity,
@@ -199,7 +209,7 @@ extension ActiveCalls {
         guard grant.failure == nil else { return false }
         return switch call.method.policy {
         case .open, .authenticated: true
-        case .keyspace(let needed) where isDenied(needed, call, grant): false
+        case .keyspace(let needed) where isDenied(needed, call): false
         case .keyspace where call.login != .server: true
         // The role root of the default keyspace administers the cluster.
         case .keyspace where call.group == .defaultKeyspace && call.method.changesUsers:
@@ -213,15 +223,24 @@ extension ActiveCalls {
     }
 
     /// Whether a deny rule covers the caller, who may be one of the keyspace's own users.
-    private func isDenied(
-        _ rights: @autoclosure () -> KeyspaceRights,
-        _ call: Call,
-        _ grant: AccessControl.Grant
-    ) -> Bool {
-        guard grant.hasDenyRules else { return false }
+    private func isDenied(_ rights: @autoclosure () -> KeyspaceRights, _ call: Call) -> Bool {
+        guard context.access.hasDenyRules, call.method.policy.selectsKeyspace,
+            !call.caller.identity.isService
+        else { return false }
         var caller = call.caller
         if call.login != .server { caller.identity = call.request.identity }
         return !context.access.grant(of: caller, in: call.group).denied.isDisjoint(with: rights())
+    }
+
+    /// Whether a deny rule covers the method in a cluster that requires no login.
+    private func isDeniedWithoutLogin(_ call: Call) -> Bool {
+        // Only the node that executes the call knows the keyspace's users.
+        guard context.access.hasDenyRules, call.role != .forwarding else { return false }
+        return switch call.method.policy {
+        case .keyspace(let needed): isDenied(needed, call)
+        case .cluster: authority(of: call).isDeniedAdmin
+        case .open, .authenticated, .tenant: false
+        }
     }
 
     private func status(of rejection: RequestRejection, _ grant: AccessControl.Grant?) -> GRPCStatus

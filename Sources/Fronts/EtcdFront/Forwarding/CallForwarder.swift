@@ -200,11 +200,16 @@ final class CallForwarder: CallHandler {
         forwarded[call.id]?.link = link
         link.callCount += 1
         let now = context.moment
+        var caller = call.caller
+        // A node of an earlier release cannot read an unchecked caller's host.
+        if !caller.isChecked, context.shard.controlPlane.cluster.commonLevel < .safeDefaults {
+            caller.host = ""
+        }
         let open = ForwardedRequest.Open(
             path: call.method.path,
             timeoutNanoseconds: call.request.deadline.map { max($0, now).number - now.number },
             metadata: state.metadata,
-            caller: call.caller,
+            caller: caller,
             trace: state.trace,
             resumption: state.resumption
         )

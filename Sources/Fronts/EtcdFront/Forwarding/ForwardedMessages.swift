@@ -91,6 +91,9 @@ extension ForwardedRequest {
     private static let largeFlag: UInt8 = 2
     private static let protectedFlag: UInt8 = 4
 
+    /// Marks an unchecked caller that is no service; an earlier release tells neither, and checks no rule.
+    private static let clientFlag: UInt8 = 8
+
     private enum Kind: UInt8 {
         case open = 1
         case message, halfClose, credit, cancel, pause, reopen, handOver
@@ -116,6 +119,9 @@ extension ForwardedRequest {
             open.resumption = resumption
             if !reader.isAtEnd, !reader.isAtTrace { open.caller = try reader.caller() }
             open.caller.isProtected = flags & Self.protectedFlag != 0
+            if !open.caller.isChecked {
+                open.caller.identity.isService = flags & Self.clientFlag == 0
+            }
             if reader.isAtTrace { open.trace = try reader.trace() }
             if open.caller.isChecked, !reader.isAtEnd, try reader.byte() == Self.proofMarker {
                 open.caller.identity.proof = try LoginProof(from: &reader)
@@ -144,7 +150,10 @@ extension ForwardedRequest {
             writer.optionalBytes(open.metadata.certificateName.map { ByteSlice($0) })
             writer.flag(open.metadata.requiresLeader)
             let tokenFlag = open.metadata.isTokenInUse ? Self.tokenInUseFlag : 0
-            let callerFlag = open.caller.isProtected ? Self.protectedFlag : 0
+            var callerFlag = open.caller.isProtected ? Self.protectedFlag : 0
+            if !open.caller.isChecked, !open.caller.identity.isService {
+                callerFlag |= Self.clientFlag
+            }
             writer.byte(tokenFlag | callerFlag | (open.metadata.isLarge ? Self.largeFlag : 0))
             writer.caller(open.caller)
             if let trace = open.trace {
@@ -244,6 +253,9 @@ extension ForwardedResponse {
 private enum CredentialKind: UInt8 {
     case login = 1
     case keyspaceToken, certificate, password, bearer, backup, service
+
+    /// Needs `FeatureLevel.safeDefaults`.
+    case unchecked
 }
 
 extension ByteReader {
@@ -260,6 +272,7 @@ extension ByteReader {
         let (kind, value) = (try enumeration(CredentialKind.self), try varint())
         let credential: Caller.Credential =
             switch kind {
+            case .unchecked: .unchecked
             case .login: .login(triesKeyspaceUsers: value != 0)
             case .keyspaceToken: .keyspaceToken
             case .certificate: .certificate
@@ -268,6 +281,7 @@ extension ByteReader {
             }
         let tenant = TenantID(try integer())
         var identity = Identity(tenant: tenant, user: try optionalBytes()?.text)
+        if kind == .unchecked { identity = .anonymous }
         if kind == .backup { identity = .job(named: identity.user, in: tenant) }
         identity.isService = kind == .service
         return Caller(identity: identity, credential: credential, host: try lengthPrefixed().text)
@@ -275,12 +289,13 @@ extension ByteReader {
 }
 
 extension ByteWriter {
-    /// Writes nothing for an unchecked caller.
+    /// Writes nothing for an unchecked caller without a host.
     fileprivate mutating func caller(_ caller: Caller) {
         let kind: CredentialKind
         var value: UInt64 = 0
         switch caller.credential {
-        case .unchecked: return
+        case .unchecked where caller.host.isEmpty: return
+        case .unchecked: kind = .unchecked
         case .login(let triesKeyspaceUsers): (kind, value) = (.login, triesKeyspaceUsers ? 1 : 0)
         case .keyspaceToken: kind = .keyspaceToken
         case .certificate: kind = .certificate

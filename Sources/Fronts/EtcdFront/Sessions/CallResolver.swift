@@ -19,10 +19,20 @@ struct CallQuery {
 
     /// See `ConnectionPolicy.isProtected`.
     let isProtected: Bool
+
+    /// Whether one of the node's services makes the call, having checked its own caller's ACLs.
+    let isService: Bool
     let timeoutNanoseconds: UInt64?
 
     /// Whether the metadata is brought up to date before the call is denied by it.
     let refreshesMetadata: Bool
+
+    /// The caller in a cluster that requires no login.
+    var uncheckedCaller: Caller {
+        var caller = Caller(host: host)
+        caller.identity.isService = isService
+        return caller
+    }
 
     /// The parts of a keyspace name with a tenant's prefix, if the method accepts one.
     var qualifiedKeyspace: (tenant: String, local: String)? {
@@ -75,7 +85,7 @@ final class CallResolver {
     /// The call's target, or nil if `resolve` must find it; that includes most calls that are denied.
     func lookUp(_ query: CallQuery, _ metadata: some CallMetadata) throws(GRPCStatus) -> CallTarget?
     {
-        let (policy, unchecked) = (query.method.policy, Caller(host: query.host))
+        let (policy, unchecked) = (query.method.policy, query.uncheckedCaller)
         guard query.method != .authenticate, context.pipeline.isReady || policy == .open
         else {
             return nil
@@ -196,7 +206,7 @@ final class CallResolver {
             }
         }
         keyspaces.resolve(query.keyspace) { result in
-            completion(result.map { CallTarget(group: $0, caller: Caller(host: query.host)) })
+            completion(result.map { CallTarget(group: $0, caller: query.uncheckedCaller) })
         }
     }
 

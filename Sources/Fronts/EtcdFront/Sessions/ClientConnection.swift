@@ -55,9 +55,11 @@ final class ClientConnection: FlushableSession {
 
     /// Whether this carries one call of the node itself, for a `DirectSession`.
     let isDirect: Bool
+    let isService: Bool
 
     init(_ front: EtcdFront, directCall request: DirectRequest? = nil) {
         isDirect = request != nil
+        isService = request?.identity.isService == true
         messageBytesMax = front.context.settings.limits.messageBytes(of: request)
         self.front = front
         context = front.context
@@ -151,6 +153,7 @@ extension ClientConnection {
             keyspace: keyspace,
             host: host,
             isProtected: recorder.tracked?.policy.isProtected == true,
+            isService: isService,
             timeoutNanoseconds: timeoutNanoseconds,
             refreshesMetadata: context.now >= nextRefresh
         )

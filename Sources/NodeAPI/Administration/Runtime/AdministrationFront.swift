@@ -24,18 +24,10 @@ public final class AdministrationFront: ProtocolFront {
             if tenancy.requiresAuthentication || identity.has(.fullAccess) || topics != nil {
                 return CallAuthority(Permissions(of: identity, from: host, in: tenancy), host: host)
             }
-            // Everyone is an admin of a cluster that has neither kind of authentication.
             guard environment.shard.keyspace(.defaultKeyspace)?.isGuarded == false else {
                 throw OperationError(.loginRequired)
             }
-            return CallAuthority(
-                identity: identity,
-                host: host,
-                isClusterAdmin: true,
-                isTenantAdmin: true,
-                hasRootRole: false,
-                permissions: nil
-            )
+            return CallAuthority(inOpenCluster: tenancy, of: identity, from: host)
         }
 
         func waiter(_ completion: @escaping (CompletionResult) -> Void) -> Waiter {

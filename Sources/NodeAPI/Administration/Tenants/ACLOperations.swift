@@ -9,7 +9,7 @@ extension ListACLsRequest: AdminOperation {
     public var action: String { "ListACLs" }
 
     public func plan(in context: OperationContext) throws -> Plan<ACLsResponse> {
-        let owner = try context.tenant(tenant)
+        let owner = try context.ownerOfRules(tenant)
         return Plan(ACLsResponse(owner.acls, of: owner))
     }
 }
@@ -45,7 +45,7 @@ extension RemoveACLsRequest: AdminOperation {
     public var action: String { "RemoveACLs" }
 
     public func plan(in context: OperationContext) throws -> Plan<ACLsResponse> {
-        let owner = try context.tenant(tenant)
+        let owner = try context.ownerOfRules(tenant)
         // ACLs are compared as they are listed, so that whatever is listed can be removed.
         let wanted = Set(acls.map(\.key))
         let found = owner.acls.filter { wanted.contains(TenantACL($0).key) }
@@ -119,12 +119,24 @@ private func checkCount(_ count: Int) throws {
 }
 
 extension OperationContext {
+    /// The tenant whose ACLs are listed or removed, which no deny rule may prevent in an open cluster.
+    fileprivate func ownerOfRules(_ name: String) throws -> TenantRecord {
+        let own = image.tenancy.defaultTenant
+        return authority.isDeniedAdmin && ["", own.name].contains(name) ? own : try tenant(name)
+    }
+
+    /// Whether the rule names the callers of a cluster that requires no login, and every node checks it.
+    func holdsWithoutLogin(_ acl: ACLBinding) -> Bool {
+        image.level ?? .newest >= .safeDefaults
+            && [ACLBinding.everyUser, ACLBinding.principal(of: nil)].contains(acl.principal)
+    }
+
     fileprivate func rejection(of acl: ACLBinding, in tenant: TenantRecord) -> OperationError? {
         guard acl.level <= max(image.level ?? .first, .tenancy) else { return .needs(acl.level) }
         var problem = acl.problem(in: tenant, of: image, acceptsTokens: node.tokens != nil)
         // A restore that skipped a deny rule would widen the grants that follow it.
         if problem == nil, !authority.identity.has(.restore) {
-            let isSecured = image.tenancy.requiresAuthentication
+            let isSecured = image.tenancy.requiresAuthentication || holdsWithoutLogin(acl)
             problem = acl.enforcementProblem(in: tenant, isSecured: isSecured)
         }
         return problem.map { OperationError(tenancy: .invalidACL($0)) }

@@ -38,7 +38,9 @@ public struct SetSecurity: AdminOperation {
             throw OperationError(tenancy: .tenantsExist)
         }
         if !isRequired, image.tenancy.requiresAuthentication,
-            let rule = changed.acls.first(where: \.needsAuthentication)
+            let rule = changed.acls.first(where: {
+                $0.needsAuthentication && !context.holdsWithoutLogin($0)
+            })
         {
             throw OperationError(
                 .failedPrecondition,
