@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import signal
 import socket
 import subprocess
@@ -148,6 +149,24 @@ def test_a_topic_is_trimmed_and_shrinks(single):
 
     create_topic(single, "table", config={"cleanup.policy": "compact"})
     assert "only compacted" in failure(single, "topic trim table --before end --dry-run")
+
+
+def test_consume_names_the_offsets_that_a_trim_deleted(single):
+    def read(flags):
+        done = single.cli("consume", "cut", *flags.split())
+        return done.stdout.split(), re.findall(r"skipped offsets (.*) of partition 0", done.stderr)
+
+    create_topic(single, "cut")
+    produce(single, "cut", [b"a", b"b", b"c", b"d", b"e"])
+    for group in ("first", "second"):
+        assert read(f"--group {group} -n 1") == (["a"], [])
+    show(single, "topic trim cut --before 3 -p 0")
+    assert read("--group first") == (["d", "e"], ["1 to 2"])
+    assert read("--from 0") == (["d", "e"], ["0 to 2"])
+    assert read("") == (["d", "e"], [])
+    show(single, "topic trim cut --before end")
+    assert read("--group second") == ([], ["1 to 4"])
+    assert read("--group first") == ([], [])
 
 
 def test_settings_take_units_and_store_numbers(single):
