@@ -279,6 +279,22 @@ import Testing
         #expect(try queue.stored(1).shareGroupIDs == [])
     }
 
+    @Test func aGroupWithoutMembersStartsInARecreatedTopic() throws {
+        let queue = try Queue()
+        #expect(try queue.reset(to: 0) == [])
+        let _: DeleteTopicsResponse = try queue.admin.ask(
+            DeleteTopicsRequest(topicNames: ["jobs"]),
+            version: 5
+        )
+        try queue.broker.create("jobs")
+        try queue.produce(2)
+        queue.broker.pass(milliseconds: 11_000)
+        #expect(try queue.stored().shareGroupIDs.count == 1)
+        #expect(try queue.admin.progress() == [0, 2])
+        #expect(try queue.deleteGroup() == [])
+        #expect(try queue.stored().shareGroupIDs == [])
+    }
+
     @Test func abortedRecordsAreNoJobs() throws {
         let queue = try Queue()
         let member = try ShareClient(queue.broker)

@@ -195,9 +195,11 @@ final class SharePartitionLeader: RequestHandler {
         }
     }
 
-    /// Nil unless this node leads the partition.
+    /// Nil unless this node leads the partition; it also reads the settings that the first fetch needs.
     func initializer(of group: ByteSlice, in id: GroupID) -> ShareInitializer? {
-        find(group, in: id)?.0.initializer
+        guard let (share, _) = find(group, in: id) else { return nil }
+        _ = currentSettings(of: share)
+        return share.initializer
     }
 
     func describe(_ group: ByteSlice, in id: GroupID, isSubscribed: Bool) -> SharePeerResult {

@@ -41,30 +41,27 @@ final class ShareTopicStarter: RequestHandler {
 
     /// Starts a group at the log start wherever it has no progress; `tick` tries again after a failure.
     func startRemaining(of id: ByteSlice, _ coordinator: ShareCoordinatorRuntime) {
-        let assigned = { [self] (record: ShareGroupRecord) in
-            current(record.topics.filter { $0.partitionCount > 0 })
+        guard shard.hasSafeQueues, let record = coordinator.group(id) else { return }
+        var assigned = record.topics.filter { $0.partitionCount > 0 }
+        // Without members, no heartbeat follows a topic that was created again.
+        if record.isEmpty, let tenant = shard.metadata?.tenancy[TenantID(owning: id)] {
+            let catalog = coordinators.catalog(of: tenant.name)
+            assigned = assigned.map { catalog.topic($0.name) ?? $0 }
         }
-        guard shard.hasSafeQueues, let record = coordinator.group(id),
-            assigned(record) != started[id] ?? []
-        else { return }
-        let start = { [self] (record: ShareGroupRecord, finish: @escaping () -> Void) in
-            let topics = assigned(record)
+        let topics = current(assigned)
+        guard topics != started[id] ?? [] else { return }
+        let start = { [self] (stamp: UInt64, finish: @escaping () -> Void) in
             started[id.compacted] = topics
-            let stamp = record.stamp
             send(.start(appliesOffsetReset: false, stamp: stamp), to: topics, of: id, attempts: 1) {
-                [self] isDone in
-                if !isDone { forget(id) }
-                let expanded = topics.filter {
-                    $0.partitionCount > coordinator.group(id)?.topic($0.name)?.partitionCount ?? 0
-                }
-                coordinator.assign(expanded, to: id, completion: finish)
+                if !$0 { self.forget(id) }
+                finish()
             }
         }
-        guard record.isEmpty else { return start(record) {} }
+        guard record.isEmpty else { return start(record.stamp) {} }
         // Progress that arrived after the group's deletion would stay for good.
-        coordinator.freeze(id, adding: nil) { frozen in
+        coordinator.freeze(id, adding: topics) { frozen in
             guard case .success(let record) = frozen else { return }
-            start(record) { coordinator.unfreeze(id) { _ in } }
+            start(record.stamp) { coordinator.unfreeze(id) { _ in } }
         }
     }
 
