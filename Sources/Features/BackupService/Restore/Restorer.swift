@@ -181,8 +181,10 @@ struct Restorer: Sendable {
     ) async throws {
         let withAccess = plan.includesAccess
         let mapsSubjects = plan.catalog.settings[ClusterConfigChange.principalRulesSetting] != nil
-        let access = AccessRestorer(self, tenant, mapsSubjects: mapsSubjects)
-        if withAccess { try await access.restoreRecord() }
+        if withAccess {
+            let remainder = try await deletedUsers(of: tenant).remainder
+            try await AccessRestorer(self, remainder, mapsSubjects: mapsSubjects).restoreRecord()
+        }
         if !isDryRun { try await resetIdentifiers(of: tenant, isWhole: withAccess) }
         try await QuotaHeadroom(restorer: self, tenant: tenant).during {
             // Running clients write as soon as they can log in, such as to register a schema or an
@@ -209,10 +211,28 @@ struct Restorer: Sendable {
             if !isDryRun, !replaced.isEmpty {
                 try await resetIdentifiers(of: tenant, isWhole: false)
             }
-            if withAccess { try await access.restoreIdentities() }
+            if withAccess {
+                // More users may have been deleted while the keyspaces loaded.
+                let deleted = try await deletedUsers(of: tenant)
+                for name in deleted.names.map(tenant.qualify) {
+                    job.note(
+                        "user \(name) was deleted since the backup, and is left out with its grants"
+                    )
+                }
+                try await AccessRestorer(self, deleted.remainder, mapsSubjects: mapsSubjects)
+                    .restoreIdentities()
+            }
             try await TopicRestorer(restorer: self, tenant: tenant, replaced: replaced).run()
         }
         if withAccess { try await SettingsRestorer(self).restoreLimits(of: tenant) }
+    }
+
+    private func deletedUsers(of tenant: BackupCatalog.Tenant) async throws -> DeletedUsers {
+        DeletedUsers(
+            of: tenant,
+            formerName: request.tenant,
+            in: try await cluster.metadata().tenancy
+        )
     }
 
     /// Each topic gets a pause of its own when it is created.
