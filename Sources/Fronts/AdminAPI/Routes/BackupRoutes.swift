@@ -3,6 +3,7 @@ internal import Hummingbird
 internal import MartletAPIKit
 internal import MartletBackup
 internal import MartletBackupService
+internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletNodeClient
@@ -73,6 +74,7 @@ enum BackupRoutes {
             let jobs = try await authorize(caller, to: "StartRestore", jobs)
             let body = try await request.body(RestoreRequest.self)
             if let problem = body.problem { throw APIError(.invalidRequest, problem) }
+            try checkRename(body, by: caller, to: "StartRestore")
             let subject =
                 body.cachePrefix != nil
                 ? body.target
@@ -89,6 +91,10 @@ enum BackupRoutes {
             let jobs = try await authorize(caller, to: "ResumeRestore", jobs)
             let (id, body) = (try request.path(), try await request.body(RestoreConsent.self))
             let job = try await find { try await jobs.job(id) }
+            for record in RestoreRecord.all(in: caller.metadata.clusterSettings)
+            where record.job == id {
+                try checkRename(record.request, by: caller, to: "ResumeRestore")
+            }
             let subject = "job \(job.id)" + (body.dryRun == true ? " (dry run)" : "")
             return try await start("ResumeRestore", subject, caller) {
                 try await jobs.restores.resume(id, body, from: caller.host) ?? job
@@ -158,6 +164,38 @@ enum BackupRoutes {
         guard !caller.permissions.isClusterAdmin else { return }
         caller.audit(action, "cluster", .denied)
         throw APIError(.forbidden, "only a cluster admin may back up and restore")
+    }
+
+    /// ACLs go by name, so another name must not give access that a deny rule takes from the caller.
+    private static func checkRename(
+        _ request: RestoreRequest,
+        by caller: Caller,
+        to action: String
+    ) throws(APIError) {
+        guard request.isRenaming, let (kind, name) = request.selection,
+            let newName = request.newName
+        else { return }
+        var needed: [(ACLOperation, ACLResource)] = []
+        if request.tenant == TenantName.ofDefault {
+            needed = caller.metadata.tenancy.defaultTenant.acls.map {
+                (.read, ACLResource($0.type, $0.name))
+            }
+        } else if request.tenant == nil, TenantName.split(name) == nil {
+            let type: ACLResourceType = request.topic == nil ? .keyspace : .topic
+            let changes: [ACLOperation] =
+                [.create, .write] + (request.replace == true ? [.delete] : [])
+            needed =
+                [(.read, ACLResource(type, ByteSlice(name)))]
+                + changes.map { ($0, ACLResource(type, ByteSlice(newName))) }
+        }
+        let permissions = caller.permissions
+        for (operation, resource) in needed where permissions.denies(operation, resource) {
+            caller.audit(action, "\(kind) \(name) as \(newName)", .denied)
+            throw APIError(
+                .forbidden,
+                "a deny rule forbids you to \(operation.name) \(resource.type.name) \(resource.name)"
+            )
+        }
     }
 
     private static func start(
