@@ -51,7 +51,14 @@ final class DeadLetterWriter: RequestHandler {
             return archive(letters.map(\.offsets), areWritten: false)
         }
         let payer = Identity(tenant: tenant.id, user: nil)
-        guard let topic = allTopics[ByteSlice(source.tenantPrefix.array + name.array)],
+        // A letter has no user or host, so the rules for everyone bind it.
+        let everyone = Permissions(
+            of: Identity(tenant: tenant.id, user: "*"),
+            from: "",
+            in: image.tenancy
+        )
+        guard !everyone.denies(.write, .topic(name)),
+            let topic = allTopics[ByteSlice(source.tenantPrefix.array + name.array)],
             topic.settings.takesDeadLetters,
             let target = topic.groupID(of: Int32(index % max(1, topic.topic.partitions.count))),
             !context.quotas.isStorageExceeded(for: payer)
