@@ -59,7 +59,7 @@ extension ACLBinding {
 
 extension Controller {
     /// Has the rules that keep a resource closed, in a cluster where one without rules is open.
-    static let deletedPrincipal = "User:(deleted)"
+    public static let deletedPrincipal = "User:(deleted)"
 
     mutating func delete(_ owner: LoginOwner, at time: Int64) -> MetadataDelta {
         switch owner {

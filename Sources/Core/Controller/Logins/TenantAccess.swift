@@ -81,7 +81,7 @@ public struct TenantAccess: Sendable, Equatable {
     }
 
     /// When the user or tenant was last deleted, in milliseconds since the Unix epoch.
-    func deletionTime(of owner: LoginOwner) -> Int64? {
+    public func deletionTime(of owner: LoginOwner) -> Int64? {
         // Deletions never expire, so they sort last.
         revocations.last?.credential.expiresAt == CredentialID.latestExpiry
             ? entry(owner.credential)?.revokedAt : nil
