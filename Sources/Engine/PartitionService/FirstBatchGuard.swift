@@ -7,13 +7,17 @@ internal import MartletStreams
 /// Keeps a new producer's second batch from reaching the log before its first (KAFKA-15591, ADR 20).
 ///
 /// A partition lets an unknown producer start at any sequence number, because it may have forgotten the
-/// producer. The leader tells the two cases apart by rejecting the batch once, after which a client continues
-/// with the earliest batch that it has.
+/// producer, and any producer after a rename. The leader tells the cases apart by rejecting the batch once, after
+/// which a client continues with the earliest batch that it has.
 struct FirstBatchGuard {
     private struct Key: Hashable {
         let group: GroupID
         let producer: ProducerID
         let epoch: ProducerEpoch
+
+        /// An election or a stay in the trash may have kept the earliest batch from being seen again.
+        let term: Term
+        let renameCount: UInt64
     }
 
     /// The earliest rejected batch of each producer.
@@ -27,10 +31,16 @@ struct FirstBatchGuard {
         at now: Tick
     ) -> Bool {
         guard replica.isLeader, let batch = Self.batch(in: payload), batch.producerID != .none,
-            machine.partition.producer(batch.producerID) == nil,
-            batch.baseSequence == 0 || !Self.isInFlight(batch.producerID, in: replica)
+            !machine.partition.knowsSequence(of: batch.producerID),
+            batch.baseSequence == 0 || !Self.isInFlight(batch.producerID, to: machine, in: replica)
         else { return true }
-        let key = Key(group: replica.id, producer: batch.producerID, epoch: batch.producerEpoch)
+        let key = Key(
+            group: replica.id,
+            producer: batch.producerID,
+            epoch: batch.producerEpoch,
+            term: replica.raft.term,
+            renameCount: machine.partition.configuration.renameCount
+        )
         let rejected = earliest[key].flatMap { now < $0.until ? $0.sequence : nil }
         if batch.baseSequence == 0 || batch.baseSequence == rejected {
             earliest[key] = nil
@@ -42,8 +52,12 @@ struct FirstBatchGuard {
         return false
     }
 
-    /// Whether the log has an unapplied batch of the producer.
-    private static func isInFlight(_ producer: ProducerID, in replica: Replica) -> Bool {
+    /// Whether the log has an unapplied batch that starts the producer's sequence.
+    private static func isInFlight(
+        _ producer: ProducerID,
+        to machine: PartitionMachine,
+        in replica: Replica
+    ) -> Bool {
         let last = replica.raft.lastIndex
         let count = min(
             last - replica.raft.appliedIndex,
@@ -52,7 +66,8 @@ struct FirstBatchGuard {
         guard count > 0 else { return false }
         let first = LogIndex(last.next.number - UInt64(count))
         return replica.raft.entries(from: first, through: last).reversed().contains {
-            $0.kind == .command && batch(in: $0.payload)?.producerID == producer
+            guard $0.kind == .command, let batch = batch(in: $0.payload) else { return false }
+            return batch.producerID == producer && machine.partition.startsSequence(with: batch)
         }
     }
 

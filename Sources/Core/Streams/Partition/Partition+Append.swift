@@ -58,7 +58,9 @@ extension Partition {
         if opens { try makeRoomForTransaction() }
         if state == nil { try makeRoomForProducer() }
         let appended = try store(batch, epoch: epoch)
-        if startsOver { producers.change(id) { $0.kept = [] } }
+        if startsOver, header.baseSequence != state?.nextSequence {
+            producers.change(id) { $0.kept = [] }
+        }
         remember(header, appended, isNew: state == nil, opens: opens)
         return appended
     }

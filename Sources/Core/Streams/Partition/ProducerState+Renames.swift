@@ -1,13 +1,31 @@
-internal import MartletModel
+public import MartletModel
+
+// While a topic is in the trash, a client may start again from 0, or go on in another topic of that name.
+// After a rename a producer is therefore like an unknown one, except that its retries are recognized (ADR 96).
+extension Partition {
+    /// Whether the producer's next batch must follow its last; otherwise the leader must keep them in order.
+    public func knowsSequence(of producer: ProducerID) -> Bool {
+        producers[producer]?.predates(configuration.renamedAt) == false
+    }
+
+    /// Whether the batch would be stored whatever its sequence number, and so start its producer's sequence.
+    public func startsSequence(with header: RecordBatchHeader) -> Bool {
+        producers[header.producerID]?.startsOver(with: header, renamedAt: configuration.renamedAt)
+            ?? true
+    }
+}
 
 extension ProducerState {
-    /// Whether a batch starts another sequence in the same epoch, which it may once after a rename.
+    fileprivate func predates(_ renamedAt: Offset?) -> Bool {
+        guard let renamedAt, let last = kept.last else { return false }
+        return last.baseOffset < renamedAt
+    }
+
+    /// Whether this is the first new batch since a rename.
     ///
-    /// While the topic was away, its client may have started again from 0, or gone on in another topic of
-    /// that name. A batch that has the numbers and the time of an earlier one counts as its retry.
+    /// A batch that has the numbers and the time of an earlier one counts as its retry.
     func startsOver(with header: RecordBatchHeader, renamedAt: Offset?) -> Bool {
-        guard let renamedAt, let last = kept.last, last.baseOffset < renamedAt,
-            header.producerEpoch == epoch, header.baseSequence != nextSequence,
+        guard predates(renamedAt), header.producerEpoch >= epoch,
             transactionStart == nil || header.attributes.isTransactional
         else { return false }
         let isRetry = kept.contains {
@@ -15,6 +33,6 @@ extension ProducerState {
                 && ($0.maxTimestamp == header.maxTimestamp
                     || header.attributes.timestampType == .logAppendTime)
         }
-        return !isRetry
+        return header.producerEpoch > epoch || !isRetry
     }
 }

@@ -180,7 +180,7 @@ final class PartitionAppender: RequestHandler {
         let batch = validated.batch
         var append = append
         if append.topic.topic.renameCount > 0, batch.header.producerID.number >= 0 {
-            append.announceRename()
+            try append.announceRename(before: batch.header)
             append.batchOfRenamedTopic = batch
         }
         context.counters.producedBytes &+= UInt64(validated.producedByteCount)

@@ -7,54 +7,66 @@ internal import MartletStreams
 
 // A producer whose topic was in the trash may reuse sequence numbers for other records (ADR 96).
 extension PendingAppend {
-    /// Whether the topic was renamed, and its partition has yet to apply that.
-    var awaitsRename: Bool {
-        context.shard.partition(group).map {
-            $0.configuration.renameCount < topic.topic.renameCount
-        } ?? false
-    }
-
-    /// Tells the partition of a rename, in the log ahead of this batch.
-    func announceRename() {
-        guard awaitsRename, let partition = context.shard.partition(group) else { return }
+    /// Tells the partition of a rename that it has yet to apply, in the log ahead of this batch.
+    ///
+    /// Until then `FirstBatchGuard` trusts the old sequences, so a batch that may have overtaken another waits.
+    func announceRename(before header: RecordBatchHeader) throws(ProduceError) {
+        guard let partition = context.shard.partition(group),
+            partition.configuration.renameCount < topic.topic.renameCount
+        else { return }
         var configuration = partition.configuration
         configuration.renameCount = topic.topic.renameCount
         let level = context.shard.controlPlane.cluster.commonLevel
         configuration.renamedAt = level >= .safeDefaults ? partition.highWatermark : nil
         let body = PartitionCommand.configure(configuration).encoded
         context.shard.propose(.changePartition, body: body, to: group, for: context.waiter { _ in })
+        guard header.baseSequence == 0 else { throw .code(.notEnoughReplicas) }
     }
 
-    /// Calls `acknowledge` unless the partition took a new batch for a retry of one from before the rename.
-    ///
-    /// Clients answer UNKNOWN_PRODUCER_ID by sending the batch again in a new epoch (KIP-360).
+    /// Calls `acknowledge` if a batch that the partition took for a retry is the one at `offset`.
     func confirm(_ batch: RecordBatch, repeats offset: Offset, acknowledge: @escaping () -> Void) {
         guard let partition = context.shard.partition(group) else { return fail(.notLeader(group)) }
-        guard awaitsRename || offset < partition.configuration.renamedAt ?? .zero,
-            offset >= partition.logStartOffset
-        else { return acknowledge() }
-        let decide = { (original: StoredBatch?) in
-            guard let original else { return fail(.code(.notEnoughReplicasAfterAppend)) }
-            guard original.baseOffset == offset, original.differs(from: batch) else {
-                return acknowledge()
-            }
-            let message = "the topic was restored, and has other records with this sequence number"
-            fail(.explained(.unknownProducerID, message))
+        let decide = { (original: RecordBatch?) in
+            batch.repeats(original) ? acknowledge() : fail(.reusedSequence)
         }
-        if let original = partition.batchInMemory(from: offset) { return decide(original) }
+        guard offset >= partition.logStartOffset else { return decide(nil) }
+        if let stored = partition.batchInMemory(from: offset) {
+            return decide(stored.intact(at: offset, like: batch))
+        }
         StoredRecords.read(from: offset, of: group, under: .readUncommitted, context) {
-            decide($0?.batch(from: offset))
+            guard let stored = $0?.batch(from: offset) else {
+                return fail(.code(.notEnoughReplicasAfterAppend))
+            }
+            decide(stored.intact(at: offset, like: batch))
         }
     }
 }
 
+extension ProduceError {
+    /// Clients answer UNKNOWN_PRODUCER_ID by sending the batch again in a new epoch, or by failing (KIP-360).
+    static var reusedSequence: Self {
+        .explained(
+            .unknownProducerID,
+            "the topic was restored, and this sequence number was already used"
+        )
+    }
+}
+
 extension StoredBatch {
-    /// False for a batch that a compaction has rewritten, whose bytes prove nothing.
-    fileprivate func differs(from batch: RecordBatch) -> Bool {
-        guard let own = try? RecordBatch(received), !own.header.attributes.hasDeleteHorizon,
+    /// Nil for a batch that a compaction has rewritten, whose bytes prove nothing.
+    fileprivate func intact(at offset: Offset, like batch: RecordBatch) -> RecordBatch? {
+        guard baseOffset == offset, let own = try? RecordBatch(received),
+            !own.header.attributes.hasDeleteHorizon,
             own.header.recordCount == batch.header.recordCount
-        else { return false }
-        return own.header.baseTimestamp != batch.header.baseTimestamp
-            || own.payload != batch.payload
+        else { return nil }
+        return own
+    }
+}
+
+extension RecordBatch {
+    /// Without the original, only the producer's timestamp tells, which the partition has compared.
+    fileprivate func repeats(_ original: RecordBatch?) -> Bool {
+        guard let original else { return header.attributes.timestampType != .logAppendTime }
+        return original.header.baseTimestamp == header.baseTimestamp && original.payload == payload
     }
 }

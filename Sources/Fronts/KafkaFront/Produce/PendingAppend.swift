@@ -118,9 +118,11 @@ struct PendingAppend {
             let message = "the partition has reached offset 2^60: produce to a new topic"
             return fail(.explained(.policyViolation, message))
         }
-        // Clients take this refusal for a success, which it need not be before the rename is applied.
-        if case .streams(.partition(.failure(.duplicateSequence))) = result, awaitsRename {
-            return fail(.code(.notEnoughReplicas))
+        // Clients take this refusal for a success, but there is no original to compare the batch with.
+        if case .streams(.partition(.failure(.duplicateSequence))) = result,
+            batchOfRenamedTopic != nil
+        {
+            return fail(.reusedSequence)
         }
         var response = ProduceResponse.Partition(index: index, baseOffset: -1)
         response.logStartOffset = context.shard.partition(group)?.logStartOffset.number ?? -1

@@ -85,6 +85,22 @@ struct CommandTests {
         #expect(partition.refusal(of: sequenced(90)) != nil)
     }
 
+    @Test func aSequenceIsUnknownFromARenameUntilANewBatch() throws {
+        var (partition, renamed) = (Partition(), PartitionConfiguration())
+        (renamed.renameCount, renamed.renamedAt) = (2, .zero)
+        try partition.take(sequenced(0))
+        #expect(partition.knowsSequence(of: ProducerID(7)))
+        _ = partition.apply(.configure(renamed), epoch: LeaderEpoch(1), at: .zero)
+        for sequence: Int32 in 0...1 {
+            #expect(!partition.knowsSequence(of: ProducerID(7)))
+            let header = try RecordBatch(sequenced(sequence)).header
+            #expect(partition.startsSequence(with: header) == (sequence == 1))
+            try partition.take(sequenced(sequence))
+        }
+        #expect(partition.knowsSequence(of: ProducerID(7)))
+        #expect(try partition.take(sequenced(0)) == 0)
+    }
+
     @Test func aRenameBelowLevel16ForgetsSequencesOnce() throws {
         var (partition, renamed) = (Partition(), PartitionConfiguration())
         renamed.renameCount = 2

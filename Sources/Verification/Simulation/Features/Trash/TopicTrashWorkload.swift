@@ -11,7 +11,7 @@ internal import MartletStreams
 ///
 /// In the end, a topic must have every acknowledged record unless its purge was requested or a
 /// disk was full, and a purged one must have left no file. Every other topic has one idempotent
-/// producer, whose retries must not be stored.
+/// producer, whose batches must be stored once and without a gap.
 final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
     private struct Topic {
         let id: TopicID
@@ -25,6 +25,8 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
         var sequence: Int32 = 0
         /// Its unacknowledged batch, and the topic's count of renames when that was first sent.
         var pending: (source: UInt64, renameCount: UInt64)?
+        /// The batch after `pending`, if that has been sent too.
+        var pipelined: UInt64?
     }
 
     let context: SimulationContext
@@ -32,8 +34,8 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
     private let producer: KafkaClient
     private var random: SeededGenerator
     private var topics: [Topic] = []
-    /// The index in `topics` of each batch that was sent, by the batch's source number.
-    private var destinations: [Int] = []
+    /// Each batch that was sent, by its source number; `topic` is an index in `topics`.
+    private var batches: [(topic: Int, sequence: Int32)] = []
 
     init(_ host: NodeHost, network: ClientNetwork) {
         context = host.context
@@ -84,18 +86,23 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
     }
 
     private func produce(to index: Int, _ record: TopicRecord) {
-        let source = topics[index].pending?.source ?? UInt64(destinations.count)
-        if source == destinations.count { destinations.append(index) }
-        var label = ByteWriter(capacity: 16)
-        label.integer(source)
-        label.integer(UInt64(0))
+        var source = topics[index].pending?.source ?? addBatch(to: index)
         var builder = BatchBuilder()
         if index.isMultiple(of: 2) {
             let first = topics[index].pending?.renameCount ?? record.renameCount
             if first < record.renameCount { mark(.batchRetriedAcrossRestore) }
             topics[index].pending = (source, first)
-            builder.sign(ProducerID(7), ProducerEpoch(0), baseSequence: topics[index].sequence)
+            // As if the pending batch had been rejected, with the next one already on its way.
+            if topics[index].pipelined == nil, random.happens(permille: 300) {
+                source = addBatch(to: index, ahead: 1)
+                topics[index].pipelined = source
+            }
+            let sequence = batches[Int(source)].sequence
+            builder.sign(ProducerID(7), ProducerEpoch(0), baseSequence: sequence)
         }
+        var label = ByteWriter(capacity: 16)
+        label.integer(source)
+        label.integer(UInt64(0))
         builder.add(key: nil, value: label.slice, timestamp: 1_000)
         let request = StreamsRequest.produce(Self.partition(of: record.name), builder.batch)
         producer.send([StreamsCall(number: source, request: request, mayRepeat: false)]) { [self] in
@@ -104,18 +111,24 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
         }
     }
 
+    private func addBatch(to index: Int, ahead: Int32 = 0) -> UInt64 {
+        batches.append((index, topics[index].sequence + ahead))
+        return UInt64(batches.count - 1)
+    }
+
     private func acknowledge(_ source: UInt64, at offset: Offset) throws(Violation) {
-        let index = destinations[Int(source)]
+        let (index, sequence) = batches[Int(source)]
         if index.isMultiple(of: 2) {
-            // Dropping some responses leaves written batches to be retried after a restore.
-            guard topics[index].pending?.source == source, random.happens(permille: 600) else {
-                return
-            }
-            guard offset.number == topics[index].sequence else {
-                let batch = "batch \(topics[index].sequence) of \(topics[index].name)"
+            // A client takes this for an acknowledgement of all earlier batches too.
+            guard offset.number == sequence else {
+                let batch = "batch \(sequence) of \(topics[index].name)"
                 throw Violation(.recordDurability, "\(batch) is at offset \(offset)")
             }
-            topics[index].pending = nil
+            // Dropping some responses leaves written batches to be retried after a restore.
+            guard let pending = topics[index].pending, pending.source == source,
+                random.happens(permille: 600)
+            else { return }
+            topics[index].pending = topics[index].pipelined.take().map { ($0, pending.renameCount) }
             topics[index].sequence += 1
         }
         mark(.recordsAcknowledged)
