@@ -130,16 +130,19 @@ struct TrashTests {
     }
 
     @Test mutating func aQuotaOrALackOfMemoryPurgesOnlyWhatHelps() {
-        create(tenant: "acme", storage: 600)
+        create(tenant: "acme", storage: 300)
         for name in ["a", "acme/b", "acme/c"] {
             create(name)
             delete(name)
         }
         #expect(purges(lacksMemory: true).isEmpty)
         create("acme/d")
+        create("acme/large")
+        #expect(purges().isEmpty)
+        delete("acme/d")
         apply(.keyspaceCreated("e"))
         delete("e", .keyspace)
-        #expect(purges() == ["acme/b~2"] && purges(lacksMemory: true) == ["e~4", "acme/b~2"])
+        #expect(purges() == ["acme/b~2"] && purges(lacksMemory: true) == ["e~5", "acme/b~2"])
     }
 
     @Test mutating func aRemovalPurgesWhatItCannotRebuild() {

@@ -6,7 +6,7 @@ public struct TrashPurge: Sendable, Equatable {
     public enum Reason: String, Sendable {
         case deadline = "its time is up"
         case itemLimit = "the tenant's trash is full"
-        case storageQuota = "the tenant's storage quota is used up"
+        case storageQuota = "the tenant's trash is larger than its storage quota"
         case disk = "a node's disk is full"
         case memory = "a node's memory for keys is full"
         case creation = "a creation needs its place"
@@ -75,15 +75,12 @@ public struct TrashPressure {
         return own.prefix(max(0, count - Limits.trashItemsOfTenantMax))
     }
 
+    /// The latest deletion always stays, and the earlier ones may take as much as the quota.
     private func beyondQuota(_ own: [TrashItem], of id: TenantID) -> [TrashItem] {
-        guard let tenant = image.tenancy[id], let quota = tenant.quotas[.storageBytes] else {
-            return []
-        }
-        let counted = image.groups(of: tenant).filter { group in
-            image.partition(of: group).map { !SystemTopic.isReserved($0.topic.name) } ?? true
-        }
-        let used = counted.reduce(0) { $0 + size(of: $1) }
-        return oldest(own, freeing: used - Int(clamping: quota)) { _ in true }
+        guard let quota = image.tenancy[id]?.quotas[.storageBytes] else { return [] }
+        let earlier = Array(own.dropLast())
+        let used = bytes(of: earlier) { _ in true }
+        return oldest(earlier, freeing: used - Int(clamping: quota)) { _ in true }
     }
 
     /// The topics and keyspaces that a member which is down and leaving can never hand over.
