@@ -158,12 +158,19 @@ public final class CacheNode: Sendable {
     }
 
     /// Forgets the keys, rules and counters of the tenants that have been deleted.
+    ///
+    /// One in the trash keeps its write-back buffers, which are flushed once it is restored.
     func retainTenants(in tenancy: Tenancy) {
         for shard in traffic { shard.retainTenants(in: tenancy) }
         state.withLock {
             $0.timeShares = tenancy.dividesBudgets ? $0.timeShares ?? TimeShares() : nil
         }
-        for follower in rules.withLock({ $0.remove { tenancy[$0] == nil } }) {
+        let isGone = { (follower: RuleFollower) in
+            guard tenancy[follower.tenant] == nil else { return false }
+            return !tenancy.isInTrash(follower.tenant)
+                || !follower.backings.contains { $0.rule.mode == .writeBack }
+        }
+        for follower in rules.withLock({ $0.remove(where: isGone) }) {
             Runtime.task {
                 await follower.stop()
                 state.withLock { $0.remove(follower.tenant) }
@@ -233,8 +240,8 @@ private struct RuleFollowers {
         return followers[tenant]
     }
 
-    mutating func remove(where isGone: (TenantID) -> Bool) -> [RuleFollower] {
-        followers.keys.filter(isGone).sorted().compactMap { followers.removeValue(forKey: $0) }
+    mutating func remove(where isGone: (RuleFollower) -> Bool) -> [RuleFollower] {
+        followers.valuesByKey.filter(isGone).compactMap { followers.removeValue(forKey: $0.tenant) }
     }
 
     mutating func stop() -> [RuleFollower] {

@@ -62,6 +62,10 @@ public struct DeletedTenant: KeyedRecord {
 }
 
 extension Tenancy {
+    public func isInTrash(_ tenant: TenantID) -> Bool {
+        deleted.contains { $0.record.id == tenant }
+    }
+
     /// The tenant in the trash that a stored name of a topic, keyspace or user belongs to.
     public func deletedOwner(of stored: String) -> TenantRecord? {
         guard !deleted.isEmpty, let name = TenantName.split(stored)?.tenant else { return nil }

@@ -77,8 +77,12 @@ actor BackingWorker {
         for task in background { await task.value }
         let lostCount = buffer.writes.count
         guard lostCount > 0 else { return }
-        // The writes of a deleted tenant go with its keyspaces.
-        if let image = await local.metadata(), image.tenancy[backing.tenant] == nil { return }
+        // The writes of a purged tenant go with its keyspaces.
+        if let tenancy = await local.metadata()?.tenancy, tenancy[backing.tenant] == nil,
+            !tenancy.isInTrash(backing.tenant)
+        {
+            return
+        }
         node.state.withLock { $0.lostWrites.add(lostCount) }
     }
 

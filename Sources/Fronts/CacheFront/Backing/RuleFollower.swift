@@ -2,6 +2,7 @@ internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletNodeClient
 internal import MartletSystemKeyspaces
 internal import Synchronization
 
@@ -66,16 +67,27 @@ final class RuleFollower: Sendable {
             }
             for await _ in requests {
                 let suspensions = state.withLock { $0.suspensions }
-                let snapshot = try? await views.current(as: .maintenance(in: tenant), from: "")
-                if let snapshot { await apply(snapshot.view.rules, suspensions) } else { refresh() }
+                let rules = await read()
+                if let rules { await apply(rules, suspensions) } else { refresh() }
                 try? await Runtime.sleep(
-                    for: snapshot == nil ? Self.retryInterval : Self.readInterval
+                    for: rules == nil ? Self.retryInterval : Self.readInterval
                 )
                 if Task.isCancelled { break }
             }
             tasks.cancelAll()
         }
         for backing in backings { await backing.close() }
+    }
+
+    /// Nil also if the tenant may have been in the trash meanwhile, where it seems to have no rules.
+    private func read() async -> [PrefixRule]? {
+        let local = views.keyspace.node
+        guard let before = await local.metadata()?.tenancy, !before.isInTrash(tenant),
+            let snapshot = try? await views.current(as: .maintenance(in: tenant), from: "")
+        else { return nil }
+        let rules = snapshot.view.rules
+        guard rules.isEmpty, !backings.isEmpty else { return rules }
+        return await local.metadata()?.tenancy.version == before.version ? rules : nil
     }
 
     private func apply(_ wanted: [PrefixRule], _ suspensions: Int) async {
