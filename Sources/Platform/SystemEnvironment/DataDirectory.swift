@@ -115,6 +115,11 @@ public final class DataDirectory: Sendable {
         try change { $0.others = others }
     }
 
+    /// Records the ports that serve other hosts without a login, and waits for the disk.
+    public func note(anonymous: String) throws(DataDirectoryError) {
+        try change { $0.anonymous = anonymous }
+    }
+
     /// Whether the home shard has a journal, or the watermarks can tell that it is lost.
     public func hasJournalOrWatermarks() throws(DataDirectoryError) -> Bool {
         let (watermarks, journal) = (

@@ -129,7 +129,7 @@ public final class Node: Sendable {
                 services: host.services,
                 xds: host.xds,
                 directory: configuration.makeDirectory(),
-                policies: ListenerPolicy(configuration),
+                policies: host.policies,
                 receiveBufferBytes: configuration.memory.receiveBufferBytes
             )
             .open(startup.certificates.listeners)

@@ -37,6 +37,7 @@ final class ShardHost: Sendable {
     let transport: PeerTransport?
     let http: HTTPFront
     let gates: ConnectionGates
+    let policies: ListenerPolicy
     let backups: BackupJobs
     let services: NodeServices
     let xds: XDSServer?
@@ -108,6 +109,7 @@ final class ShardHost: Sendable {
         }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
+        policies = ListenerPolicy(configuration)
         let node = configuration.localNode(home: home)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         services = NodeServices(configuration, node: node, runtime: runtime, cache: cache, log: log)
@@ -253,13 +255,18 @@ final class ShardHost: Sendable {
             // may not find peers to repair from.
             _ = workers.submit(.fresh) { try? directory.note(others: joiners) }
         }
+        let exposure = ExposureWarning(configuration) { [policies, workers] in
+            guard let ports = policies.closeInherited()?.joined(separator: ",") else { return }
+            // A failed write is retried at the next start.
+            _ = workers.submit(.fresh) { try? directory.note(anonymous: ports) }
+        }
         return ServerObserver.Housekeeping(
             peers: peers,
             transport: transport,
             http: http,
             certificates: certificates,
             memory: MemoryMonitor(configuration.memory),
-            exposure: ExposureWarning(configuration),
+            exposure: exposure,
             startup: StartupLog(transport: transport)
         )
     }

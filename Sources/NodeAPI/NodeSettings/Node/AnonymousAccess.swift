@@ -11,7 +11,7 @@ public struct AnonymousAccess: Sendable, Equatable {
     /// The ports in `--allow-anonymous`; nil if it is not set.
     private var named: [String]? = ports
 
-    /// The ports that an earlier release left open, which `node.json` records until the setting is given.
+    /// The ports that an earlier release left open, which `node.json` records.
     public private(set) var inherited: [String] = []
 
     /// The addresses in etcd's URLs, which serve everybody as they do in etcd.
@@ -58,6 +58,13 @@ public struct AnonymousAccess: Sendable, Equatable {
             + (refusedPeerPort(of: node) == nil ? [] : [Self.peer])
         let open = recorded?.split(separator: ",").map(String.init) ?? exposed
         inherited = Self.ports.filter(open.contains)
+    }
+
+    /// Forgets the inherited client ports, as a secured cluster has no use for them; true if there were any.
+    public mutating func closeInherited() -> Bool {
+        let count = inherited.count
+        inherited.removeAll { $0 != Self.peer }
+        return inherited.count < count
     }
 
     /// Fails if any host could act as a node; a login cannot guard the peer port, and no cluster works without it.

@@ -6,18 +6,23 @@ internal import MartletTelemetry
 
 /// Warns about what the node leaves open, at its start and when the cluster's requirement changes.
 struct ExposureWarning {
-    private let node: NodeConfiguration
+    private var node: NodeConfiguration
+    private let onSecured: () -> Void
 
     /// Whether the cluster required authentication when the node was last assessed.
     private var assessedRequirement: Bool?
 
-    init(_ node: NodeConfiguration) { self.node = node }
+    /// `onSecured` is called when the node learns that the cluster requires authentication.
+    init(_ node: NodeConfiguration, onSecured: @escaping () -> Void = {}) {
+        (self.node, self.onSecured) = (node, onSecured)
+    }
 
     mutating func tick(_ shard: Shard) -> LogRecord? {
         guard let isRequired = shard.metadata?.tenancy.requiresAuthentication,
             isRequired != assessedRequirement, Self.isCaughtUp(shard)
         else { return nil }
         assessedRequirement = isRequired
+        if isRequired, node.anonymousAccess.closeInherited() { onSecured() }
         return record(isAuthenticationRequired: isRequired)
     }
 
