@@ -35,14 +35,15 @@ struct ListenerPlan {
         try warnOfPlainText()
     }
 
+    /// An empty value turns off a port that a source of lower priority names.
     private mutating func addServiceListeners() throws(CLIError) {
-        for value in settings.items(.resp) {
+        for value in settings.items(.resp) where !value.text.isEmpty {
             try add(.resp, at: try value.address(), usesTLS: security.files != nil, from: value)
         }
-        for value in settings.items(.dns) {
+        for value in settings.items(.dns) where !value.text.isEmpty {
             try add(.dns, at: try value.address(), usesTLS: false, from: value)
         }
-        for value in settings.items(.xds) {
+        for value in settings.items(.xds) where !value.text.isEmpty {
             try add(.xds, at: try value.address(), usesTLS: security.files != nil, from: value)
         }
     }

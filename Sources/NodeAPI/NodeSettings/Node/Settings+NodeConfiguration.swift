@@ -66,7 +66,36 @@ extension Settings {
         try readMemory(into: &node, available: available)
         try readTiming(into: &node)
         try readTracing(into: &node)
+        if style != .etcd { try checkPrerequisites(of: node) }
         return node
+    }
+
+    /// Fails for a setting that tunes something which the node does not run.
+    ///
+    /// A port that is turned off by name, as with `--resp=`, leaves the settings of a shared file valid.
+    private func checkPrerequisites(of node: NodeConfiguration) throws(CLIError) {
+        func has(_ port: Setting) -> Bool {
+            self[port] != nil || node.listeners.contains { $0.service.rawValue == port.name }
+        }
+        let hasTLS = node.peerTLS != nil || node.listeners.contains { $0.tls != nil }
+        let hasAPI = has(.http) && node.adminAPI.mode != .off
+        let rules: [(settings: [Setting], needs: String, isMet: Bool)] = [
+            ([.tlsMinVersion, .tlsMaxVersion, .cipherSuites], "--cert-file", hasTLS),
+            ([.cacheMemory, .cacheEviction], "--resp", has(.resp)),
+            ([.dnsDomain], "--dns", has(.dns)),
+            ([.resolveDomains], "--dns or --xds", has(.dns) || has(.xds)),
+            ([.xdsCertificateLifetime], "--xds", has(.xds)),
+            ([.kafkaSessionLifetime], "--kafka", has(.kafka)),
+            ([.adminQueries], "the admin API", hasAPI || node.adminAPI.concurrentQueries == 0),
+        ]
+        for rule in rules where !rule.isMet {
+            guard let value = rule.settings.compactMap(nonEmpty).first else { continue }
+            throw CLIError(
+                failure: "\(value.label) requires \(rule.needs)",
+                cause: "it would have no effect on this node",
+                fix: "add \(rule.needs), or remove \(value.label)"
+            )
+        }
     }
 
     private func readEtcdSettings(into node: inout NodeConfiguration) throws(CLIError) {

@@ -1,6 +1,6 @@
 /// Reads settings from `MARTLET_*` or `ETCD_*` variables.
 ///
-/// An empty variable counts as unset, unless it is one of the ``SecuritySettings``.
+/// An empty setting counts as unset, unless it is one of the ``SecuritySettings``.
 struct EnvironmentSource {
     let prefix: String
 
@@ -11,7 +11,8 @@ struct EnvironmentSource {
         prefix: "MARTLET_",
         unrelated: [
             "PASSWORD", "PASSWORD_FILE", "USER", "ENDPOINTS", "CONTEXT", "CONTEXTS", "MODULES",
-            "VERSION", "SYNCED", "USE_PROXY",
+            "VERSION", "USE_PROXY", "SOURCE_PASSWORD", "TARGET_PASSWORD", "HTTP_ENDPOINTS",
+            "TOKEN", "ALLOCATOR", "OPERATOR", "PROGRAMS", "PROVIDER",
         ]
     )
     static let etcd = EnvironmentSource(
@@ -19,13 +20,16 @@ struct EnvironmentSource {
         unrelated: ["VERSION", "VER", "ENDPOINTS", "UNSUPPORTED_ARCH"]
     )
 
+    private var isEtcd: Bool { prefix == Self.etcd.prefix }
+
     /// The variables that are meant for a node, sorted by name.
     private func variables(in environment: [String: String]) -> [String] {
         environment.compactMap { variable, text in
             let suffix = variable.dropFirst(prefix.count)
-            guard variable.hasPrefix(prefix),
-                !text.isEmpty || SecuritySettings.contains(SettingName.name(ofVariable: suffix))
-            else { return nil }
+            guard variable.hasPrefix(prefix), !suffix.hasPrefix("TEST_") else { return nil }
+            let key = SettingName.name(ofVariable: suffix)
+            let mayBeEmpty = SettingName(key) == nil ? isEtcd : !SecuritySettings.contains(key)
+            if text.isEmpty, mayBeEmpty { return nil }
             return unrelated.contains(String(suffix)) || Self.isServiceLink(suffix) ? nil : variable
         }
         .sorted()
@@ -78,7 +82,7 @@ struct EnvironmentSource {
                     as: name
                 )
             }
-            if prefix == Self.etcd.prefix { layer.usesEtcdNames = true }
+            if isEtcd { layer.usesEtcdNames = true }
         }
         return layer
     }
@@ -90,19 +94,16 @@ struct EnvironmentSource {
             || suffix.hasSuffix("SERVICE_HOST")
     }
 
+    /// An unknown variable is an error, like an unknown flag; etcd only warns about its own.
     private func unknown(_ variable: String, key: String) throws(CLIError) -> SettingWarning {
-        let meant = SettingName.suggestion(for: key)
-        let hint = meant.map { name in
+        let hint = SettingName.suggestion(for: key).map { name in
             "did you mean \(prefix)\(String(name.uppercased().map { $0 == "-" ? "_" : $0 }))?"
         }
-        // Other programs use these prefixes too, so only a slip of a letter or two is taken for a setting.
-        if let meant, let hint, SecuritySettings.contains(meant),
-            Suggestion.distance(key, meant) <= min(2, key.count / 4)
-        {
+        guard isEtcd else {
             throw CLIError(
                 failure: "unknown variable \(variable)",
-                cause: "it resembles a security setting, which would not apply",
-                fix: hint
+                cause: "it names no setting, so it would not apply",
+                fix: hint ?? "unset it, or see 'martlet start --help'"
             )
         }
         return SettingWarning(
