@@ -25,7 +25,7 @@ extension TopicSettingDefinition {
 
     private static let everyValue: Rule = { _ in nil }
 
-    private static func only(_ range: ClosedRange<Int64>, _ reason: String) -> Rule {
+    static func only(_ range: ClosedRange<Int64>, _ reason: String) -> Rule {
         { number(range)($0) == nil ? nil : reason }
     }
 
@@ -77,9 +77,9 @@ extension TopicSettingDefinition {
             inherent: "segment.jitter.ms",
             .long,
             "0",
-            "The most by which a segment may close before segment.ms; none does.",
+            "Only 0: segments close at segment.ms.",
             rule: number(0...Int64.max),
-            kept: everyValue
+            kept: only(0...0, "segments close without jitter: remove this setting")
         ),
     ]
 

@@ -19,7 +19,7 @@ public struct SettingDefinition<Effect: Sendable>: Sendable {
     public let effect: Effect
     var bytesMax = AdminLimits.settingBytesMax
 
-    /// Set if there is nothing to apply; it then rejects the valid values whose promise is not kept anyway.
+    /// Rejects the valid values that are not applied, unless their promise is kept anyway.
     ///
     /// Earlier releases stored such values, so `rule` still admits them.
     public var inherentRule: Rule?

@@ -133,6 +133,13 @@ extension TopicSettingDefinition {
         )
     }
 
+    /// Rejects new values outside the `range` that can be applied; stored ones stay valid.
+    private func limited(to range: ClosedRange<Int64>, _ reason: String) -> Self {
+        var definition = self
+        definition.inherentRule = Self.only(range, reason)
+        return definition
+    }
+
     static func named(_ name: String) -> TopicSettingDefinition? { all.first { $0.name == name } }
 
     /// Sorted by name.
@@ -199,12 +206,13 @@ extension TopicSettingDefinition {
             kind: .int,
             defaultValue: "1048588",
             documentation:
-                "The largest batch, both as sent and after any recompression; never above 32 MiB.",
+                "The largest batch, both as sent and after any recompression; at most 32 MiB.",
             rule: number(0...Int64(Int32.max)),
             apply: {
                 $1.batchBytesMax = min(Int($0) ?? $1.batchBytesMax, RecordLimits.batchBytesMax)
             }
-        ),
+        )
+        .limited(to: 0...Int64(RecordLimits.batchBytesMax), "a batch has at most 32 MiB"),
         TopicSettingDefinition(
             name: "message.timestamp.after.max.ms",
             kind: .long,
