@@ -27,6 +27,8 @@ enum ParserMessage {
         // A surplus word is often a password, as in `user create NAME PASSWORD`.
         let message = Martlet.message(for: error)
             .replacing(/(?s)^((?:\d+ u|U)nexpected arguments?).*/) { $0.1 }
+            // So is a word in the place of one that was left out, as in `user revoke TOKEN`.
+            .replacing(/(?s)^(The value) '.*'( is invalid for '<kind>')/) { $0.1 + $0.2 }
             .replacing(/(?s)'(.*)'( is invalid for '--user)/) {
                 "'\(Redaction.user(String($0.1)))'\($0.2)"
             }

@@ -49,19 +49,10 @@ public struct CommandError: Error, Sendable, Equatable {
         CommandError("ERR wrong number of arguments for '\(name)' command")
     }
 
+    /// Unlike Redis, it quotes no argument: those of `ACL SETUSER` or a mistyped `AUTH` are passwords.
     public static func unknownCommand(_ request: Request) -> CommandError {
-        if let advice = advice(for: request.excerpt(0).lowercased()) {
-            return CommandError(
-                "ERR unknown command '\(request.excerpt(0))': the cache has no \(advice)"
-            )
-        }
-        var arguments = ""
-        for index in 1..<request.count where arguments.utf8.count < 128 {
-            arguments += "'\(request.excerpt(index, limit: 128 - arguments.utf8.count))' "
-        }
-        return CommandError(
-            "ERR unknown command '\(request.excerpt(0))', with args beginning with: \(arguments)"
-        )
+        let advice = advice(for: request.excerpt(0).lowercased()).map { ": the cache has no \($0)" }
+        return CommandError("ERR unknown command '\(request.excerpt(0))'\(advice ?? "")")
     }
 
     /// What to use instead of a command that is left out because a cache may lose its messages.
@@ -116,8 +107,8 @@ extension Request {
     }
 
     /// The beginning of an argument, for an error message.
-    public func excerpt(_ index: Int, limit: Int = 128) -> String {
-        self[index][0..<min(limit, self[index].count)].text
+    public func excerpt(_ index: Int) -> String {
+        self[index][0..<min(128, self[index].count)].text
     }
 }
 

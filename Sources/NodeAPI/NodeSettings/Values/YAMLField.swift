@@ -79,7 +79,8 @@ public struct YAMLField {
         var subject = path.isEmpty ? "document" : path
         // A document that is one word may be a password file.
         if case .scalar(let text) = node.content, !path.isEmpty, !path.contains("password") {
-            subject += " '\(text.prefix(60))'"
+            let shown = path.contains("user") ? Redaction.user(text) : text
+            subject += " '\(shown.prefix(60))'"
         }
         return CLIError(
             failure: "\(file):\(line): invalid \(subject)",
@@ -104,7 +105,8 @@ public struct YAMLField {
                 let similar = Suggestion.nearest(to: entry.key, among: known)
                 let isBadlyIndented = entry.key.contains("\u{a0}")
                 throw CLIError(
-                    failure: "\(file):\(entry.line): unknown field '\(child(entry).path)'",
+                    failure:
+                        "\(file):\(entry.line): unknown field '\(Redaction.user(child(entry).path))'",
                     cause: "the fields here are \(list)",
                     fix: isBadlyIndented
                         ? "replace this line's non-breaking spaces with spaces"
