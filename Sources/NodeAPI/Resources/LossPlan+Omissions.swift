@@ -24,6 +24,9 @@ extension LossPlan {
         if name == TopicResource.regionsSetting {
             let text = "its data is no longer kept to the regions \(old)"
             add(.loss, Self.regionRisk, text, fix: "declare the regions")
+        } else if name == "message.timestamp.type", old == "LogAppendTime" {
+            let text = "its retention follows the producers' timestamps, which may be old"
+            add(.loss, Self.retentionRisk, text, fix: "declare the setting")
         } else if Self.topicRules[name] ?? old != old {
             let text = "without \(name)=\(old), it accepts writes that it rejects now"
             add(.loss, Self.accessRisk, text, fix: "declare the setting")

@@ -42,6 +42,7 @@ CASES = {
     "cleanup.policy": setting("retention", "cleanup.policy", "compact"),
     "compaction-lag": setting("retention", "min.compaction.lag.ms", "9000", cleanup_policy="compact"),
     "tombstones": setting("retention", "delete.retention.ms", "999999999", cleanup_policy="compact"),
+    "timestamps": setting("retention", "message.timestamp.type", "LogAppendTime"),
     "placement.regions": setting("region-rules", "placement.regions", "eu"),
     "min.insync.replicas": setting("wider-access", "min.insync.replicas", "2"),
     "key-validation": setting("wider-access", "confluent.key.schema.validation", "true"),
@@ -100,6 +101,15 @@ def test_the_admin_api_needs_exactly_one_consent(api, name, case):
     assert api.get("export", tenant=name) == before
     declare(api, name, case.after, accept=[case.risk])
     assert api.get("export", tenant=name) != before
+
+
+def test_a_keyspace_is_not_pruned_from_under_its_prefix(api, name):
+    backed = {"prefix": "b:", "mode": "write-back", "keyspace": "k"}
+    before = prepare(api, name, {"keyspaces": [{"name": "k"}], "cache_prefixes": [backed]})
+    with pytest.raises(APIError, match="backs the cache prefix 'b:'"):
+        declare(api, name, {"keyspaces": []}, accept=sorted(RISKS))
+    assert api.get("export", tenant=name) == before
+    declare(api, name, {"keyspaces": [], "cache_prefixes": []})
 
 
 @pytest.mark.parametrize(

@@ -159,7 +159,7 @@ enum ErrorMapping {
         case .olderNodes:
             GRPCStatus(
                 .failedPrecondition,
-                "martlet: some nodes run a version that does not support this: upgrade all nodes first"
+                "martlet: some nodes run a version that does not support this; upgrade all nodes, and run 'martlet cluster upgrade finalize'"
             )
         case .learnerNotReady:
             failed(

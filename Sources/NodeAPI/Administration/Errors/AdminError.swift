@@ -16,7 +16,7 @@ public struct AdminError: Error {
     /// Not NOT_CONTROLLER, which clients would retry until they time out without showing the reason.
     public static let olderNodes = AdminError(
         .unsupportedVersion,
-        "some nodes are too old for this change: upgrade all nodes first"
+        "some nodes are too old for this change: upgrade all nodes, and finalize the upgrade"
     )
 
     /// The error for a control record that was not committed.
