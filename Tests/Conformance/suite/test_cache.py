@@ -128,6 +128,9 @@ def test_redis_py_on_any_node(tenants, acme):
     for name, advice in (("BLPOP", "queues"), ("PUBLISH", "topics"), ("XADD", "topics or queues")):
         with pytest.raises(redis.ResponseError, match=f"unknown command '{name}'.*{advice}"):
             first.execute_command(name, "a", 1)
+    for words in (("ACL", "SETUSER", "bob", ">password"), ("AUTHH", "root", "password")):
+        with pytest.raises(redis.ResponseError, match=f"^unknown command '{words[0]}'$"):
+            first.execute_command(*words)
 
 
 def test_databases_are_separate(tenants):

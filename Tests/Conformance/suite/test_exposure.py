@@ -179,6 +179,16 @@ def test_an_upgraded_directory_stays_open_until_the_setting_is_given(hosts):
         with hosts.node(*flags, *further):
             assert served(hosts.other) == set(expected)
 
+    # Securing the cluster closes the inherited ports for good, except the one that no login guards.
+    file.write_text(json.dumps({k: v for k, v in json.loads(file.read_text()).items() if k != "anonymous"}))
+    login = {"env": {"MARTLET_PASSWORD": "secret"}}
+    with hosts.node(*flags):
+        martlet(hosts.other, "etcd", "user", "create", "root", input="secret\n")
+        martlet(hosts.other, "etcd", "cluster", "secure", "--admin=root", "--user=root", "--yes", **login)
+        wait_until(lambda: json.loads(file.read_text())["anonymous"] == "peer", "the ports to close")
+        martlet(hosts.other, "etcd", "cluster", "secure", "--disable", "--user=root", **login)
+        assert served(hosts.other) == set()
+
 
 @pytest.fixture(scope="module")
 def local(make_module_cluster):

@@ -54,7 +54,9 @@ def metrics(port):
 
 
 def test_a_planned_promotion_refuses_on_each_difference(operator, east, west, both):
-    topic = create_topic(east, "plan-a", config={"max.message.bytes": str(50 << 20)})
+    # Only an import can store a limit as large as Kafka's.
+    topic = create_topic(east, "plan-a", config={"max.message.bytes": str(50 << 20), "import.source": "a"})
+    east.cli("topic", "unset", topic, "import.source", "--yes")
     produce(east, topic, [b"x"] * 5)
     commit(east, "billing", topic, 5)
     selection, port = (*both, "--topics", "plan-*"), free_port()

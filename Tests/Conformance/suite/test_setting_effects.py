@@ -84,7 +84,15 @@ def test_an_unknown_field_is_rejected(api, method, path, body):
         api.call(method, path, body)
 
 
-@pytest.mark.parametrize(("setting", "value"), [("file.delete.delay.ms", "3600000"), ("file.delete.ms", "1")])
+@pytest.mark.parametrize(
+    ("setting", "value"),
+    [
+        ("file.delete.delay.ms", "3600000"),
+        ("file.delete.ms", "1"),
+        ("segment.jitter.ms", "3600000"),
+        ("max.message.bytes", "2000000000"),
+    ],
+)
 def test_every_front_rejects_a_topic_setting_without_effect(single, api, name, tmp_path, setting, value):
     new, settings = f"{name}-new", {setting: value}
     create_topic(single, name)

@@ -14,20 +14,21 @@ import Testing
 
 /// Every row of the tables of topic, cluster and group settings is applied, or rejects what it would ignore.
 @Suite struct SettingSweepTests {
-    /// For each setting with nothing to apply, values that clients send and that are kept, and one that is not.
+    /// For each setting with values that are not applied, values that clients send and that are kept, and one that is not.
     private static let inherent: [String: (kept: [String], rejected: String?)] = [
         "consumer.assignor.offload.enable": ([], "true"),
         "file.delete.delay.ms": (["0", "1000"], "60001"),
         "follower.replication.throttled.replicas": (["*", "0:1"], nil),
         "index.interval.bytes": ([], "1"),
         "leader.replication.throttled.replicas": (["*", "0:1"], nil),
+        "max.message.bytes": (["33554432"], "33554433"),
         "message.downconversion.enable": (["false"], nil),
         "message.format.version": (["0.11.0", "2.8-IV1"], "0.10.2"),
         "preallocate": ([], "true"),
         "remote.copy.lag.bytes": (["0"], "1"),
         "remote.copy.lag.ms": ([], "-1"),
         "segment.index.bytes": (["52428800"], "1000"),
-        "segment.jitter.ms": (["1000"], nil),
+        "segment.jitter.ms": ([], "1000"),
         "unclean.leader.election.enable": ([], "true"),
     ]
 
@@ -153,6 +154,8 @@ import Testing
                     return TopicSettings(stored, defaults: TopicSettings()) != TopicSettings()
                 }
                 #expect(hasEffect, "\(setting.name)")
+                guard setting.inherentRule != nil else { continue }
+                try expectRejection(by: setting, as: setting.name, .topic, "orders")
             }
         }
     }

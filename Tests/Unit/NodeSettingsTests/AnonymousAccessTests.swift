@@ -54,6 +54,14 @@ import Testing
         #expect(access.inherited == ports)
     }
 
+    @Test func aSecuredClusterKeepsOnlyTheInheritedPeerPort() throws {
+        let node = try node("--name a --data-dir d --cluster a=h:1 --etcd h:2")
+        var access = node.anonymousAccess
+        access.resume(nil, of: node)
+        let changes = [access.closeInherited(), access.closeInherited()]
+        #expect(changes == [true, false] && access.inherited == ["peer"])
+    }
+
     @Test(arguments: ["dns", "true", "none,etcd"]) func otherWordsAreErrors(text: String) {
         expectError("invalid port", "--dev --allow-anonymous \(text)")
     }

@@ -118,12 +118,15 @@ import Testing
     }
 
     @Test func cipherSuitesAndVersionsUseEtcdsNames() throws {
+        let tls = "--cert-file c --key-file k"
         let suites = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_AES_128_GCM_SHA256"
         #expect(
-            try node("--dev --cipher-suites \(suites)").tlsRestrictions.cipherSuites == [0xc02f]
+            try node("--dev \(tls) --cipher-suites \(suites)").tlsRestrictions.cipherSuites == [
+                0xc02f
+            ]
         )
         #expect(
-            try node("--dev --cipher-suites TLS_AES_128_GCM_SHA256").tlsRestrictions.minimum
+            try node("--dev \(tls) --cipher-suites TLS_AES_128_GCM_SHA256").tlsRestrictions.minimum
                 == .tls13
         )
         expectError("invalid cipher suite", "--dev --cipher-suites AES128-SHA")

@@ -71,16 +71,42 @@ import Testing
         expectError("is empty", flags, environment: ["MARTLET_ENCRYPTION_KEY_FILE": ""], file: file)
     }
 
-    @Test func aMisspelledVariableIsAnError() {
-        expectError(
-            "MARTLET_ENCRYPTION_KEY_FILE?",
-            "--dev",
-            environment: ["MARTLET_ENCRYPTION_KEYFILE": "k"]
-        )
+    @Test(arguments: [
+        "ENCRYPTION_KEYFILE", "ENCRYPTION_KEY", "TLS_CERT_FILE", "LISTENERS", "DATADIR",
+    ])
+    func anUnknownVariableIsAnError(name: String) {
+        for text in ["", "k"] {
+            let variable = "MARTLET_\(name)"
+            expectError("unknown variable \(variable)", "--dev", environment: [variable: text])
+        }
+    }
+
+    @Test(arguments: [
+        ("--tls-min-version TLS1.3", "--cert-file c --key-file k"),
+        ("--tls-max-version TLS1.2", "--cert-file c --key-file k"),
+        ("--cipher-suites TLS_AES_128_GCM_SHA256", "--cert-file c --key-file k"),
+        ("--cache-memory 64MiB", "--resp h:1"), ("--cache-memory 64MiB", "--resp="),
+        ("--cache-eviction lfu", "--listener protocol=resp,address=h:1"),
+        ("--dns-domain a.b", "--dns h:1"), ("--resolve-domains a.b", "--xds h:1"),
+        ("--xds-certificate-lifetime 2h", "--xds h:1"),
+        ("--admin-api off --admin-api-queries 3", "--admin-api anonymous"),
+    ])
+    func aFlagNeedsWhatItTunes(flags: String, prerequisite: String) throws {
+        expectError("would have no effect", "--dev \(flags)")
+        _ = try node("--dev \(flags) \(prerequisite)")
+    }
+
+    @Test func anEmptyFlagTurnsAPortOff() throws {
+        let file = "resp: h:1\ndns: h:2\nxds: h:3\ncache-memory: 64MiB\ndns-domain: a.b"
+        let listeners = try node("--dev --config f --resp= --dns= --xds=", file: file).listeners
+        #expect(listeners == (try node("--dev").listeners))
     }
 
     /// The exempt settings only select others, or say how they are read.
-    @Test(arguments: ["--dev", "--name n1 --data-dir d --cluster n1=h:9"])
+    @Test(arguments: [
+        "--dev", "--name n1 --data-dir d --cluster n1=h:9",
+        "--name n1 --data-dir d --cluster n1=h:9 --resp h:1 --dns h:2 --xds h:3",
+    ])
     func everyFlagChangesTheConfigurationOrIsRejected(base: String) {
         func effect(_ flags: String) -> String? {
             guard var node = try? node("\(base) \(flags)") else { return nil }

@@ -37,16 +37,20 @@ import Testing
         expectError("ETCD_CERT_FILE would not apply", flags, environment: ["ETCD_CERT_FILE": "c"])
     }
 
-    @Test func onlyUnknownNodeVariablesCauseAWarning() throws {
-        let environment = [
-            "MARTLET_DATADIR": "d", "MARTLET_PASSWORD": "p", "MARTLET_PORT_2379_TCP": "tcp://a:1",
-            "MARTLET_SERVICE_HOST": "a", "ETCD_SERVICE_PORT": "1", "MARTLET_RACK": "",
-        ]
-        let warnings = try node("--dev", environment: environment).warnings
+    @Test func theVariablesOfClientsAndServicesAreIgnored() throws {
+        let names = """
+            PASSWORD USER ENDPOINTS CONTEXT CONTEXTS SOURCE_PASSWORD TARGET_PASSWORD HTTP_ENDPOINTS
+            TOKEN USE_PROXY PORT PORT_2379_TCP_ADDR SERVICE_HOST SERVICE_PORT_ETCD HEADLESS_SERVICE_HOST
+            """.split(whereSeparator: \.isWhitespace)
+        let environment = Dictionary(uniqueKeysWithValues: names.map { ("MARTLET_\($0)", "a") })
+            .merging(["ETCD_SERVICE_PORT": "1", "MARTLET_RACK": ""]) { $1 }
+        #expect(try node("--dev", environment: environment).warnings.isEmpty)
+    }
+
+    @Test func anUnknownEtcdVariableIsAWarningAsInEtcd() throws {
+        let warnings = try node("--name a", environment: ["ETCD_DATADIR": "d"]).warnings
         #expect(
-            warnings.map(\.message) == [
-                "unknown variable is ignored; did you mean MARTLET_DATA_DIR?"
-            ]
+            warnings.map(\.message) == ["unknown variable is ignored; did you mean ETCD_DATA_DIR?"]
         )
     }
 }
