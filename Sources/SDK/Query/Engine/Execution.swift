@@ -30,6 +30,10 @@ struct Execution {
                 try $0[0].asNumber(isInteger: name == Marks.integerFunction)
             }
         }
+        try database.defineFunction(Marks.textFunction, argumentCount: 2) {
+            session.types.note($0[0], from: .textCall($0[1]))
+            return $0[0]
+        }
         dateFunctions = try DateFunctions(in: database, session.types, session.query.limits)
         try TableModule.register(TopicTable(name: nil, session), as: "topic", in: database)
         try TableModule.register(KeyTable(isNamed: true, session), as: "keyspace", in: database)

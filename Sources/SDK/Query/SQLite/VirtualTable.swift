@@ -84,6 +84,7 @@ extension VirtualTable {
     /// A column whose type is not plainly declared, such as `value`, has the kinds that the query reads.
     func origin(ofColumn index: Int) -> Origin {
         let column = columns[index]
+        if column.name == "key", isRemote { return .key(ObjectIdentifier(self)) }
         let declared: [String: ValueKind] = ["INTEGER": .number, "TEXT": .text, "BLOB": .blob]
         return (column.kind ?? declared[column.type]).map(Origin.computed)
             ?? .column(ObjectIdentifier(self), name: column.name)

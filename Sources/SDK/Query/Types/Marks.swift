@@ -6,6 +6,13 @@ struct Marks {
     static let numberFunction = "martlet_number"
     static let integerFunction = "martlet_integer"
 
+    /// Returns the result of one of `textCalls`, and notes its kind under the call's number.
+    static let textFunction = "martlet_text"
+    private static let textCalls: Set = [
+        "trim", "ltrim", "rtrim", "replace", "lower", "upper", "substr", "substring", "printf",
+        "format", "concat", "concat_ws",
+    ]
+
     static let sums: Set = ["sum", "avg", "total"]
 
     /// Precedes the number of a path, and is the last argument of `min` and `max` in `analyzed`.
@@ -25,6 +32,8 @@ struct Marks {
 
     /// The original of each path that `numberPaths` has changed.
     private(set) var paths: [SQLValue: SQLValue] = [:]
+
+    private var isNumbered = false
 
     /// The tokens other than spaces and comments, in lower case.
     private let words: [(index: Int, text: String)]
@@ -52,8 +61,9 @@ struct Marks {
         }
     }
 
-    /// Makes each JSON path unique, so that a field's kinds are those that pass the conditions before it.
+    /// Makes each JSON path and text call unique, so that its kinds are those that pass the conditions before it.
     mutating func numberPaths() {
+        isNumbered = true
         let extracted = groups.filter { word($0.start - 1) == "json_extract" }.map { $0.end - 1 }
         let operands = words.indices.filter { word($0 - 1) == ">" && word($0 - 2) == ">" }
         for position in extracted.filter({ word($0 - 1) == "," })
@@ -71,7 +81,7 @@ struct Marks {
     ///
     /// Nothing else in the bytecode tells such a term from one of `GROUP BY` or `DISTINCT`.
     var analyzed: String {
-        var texts = tokens.map(\.text)
+        var texts = notingTextCalls
         for (start, end, hasComma) in groups where hasComma {
             guard ["min", "max"].contains(word(start - 1)) else { continue }
             texts[words[end].index] = ", '\(Self.separator)')"
@@ -101,7 +111,7 @@ struct Marks {
     /// Only a column has a collation of its own. SQLite passes it on to the enclosing expressions and to a
     /// subquery's columns.
     func executed(marksParameters: Bool) -> String {
-        var texts = tokens.map(\.text)
+        var texts = notingTextCalls
         func mark(_ position: Int, _ collation: String = TimeCollation.name) {
             texts[words[position].index] += " COLLATE \(collation) "
         }
@@ -153,6 +163,15 @@ struct Marks {
             texts[words[after].index] = ") " + texts[words[after].index]
         }
         return texts.joined()
+    }
+
+    private var notingTextCalls: [String] {
+        var texts = tokens.map(\.text)
+        for (start, end, _) in groups where Self.textCalls.contains(word(start - 1)) {
+            texts[words[start - 1].index] = "\(Self.textFunction)(\(word(start - 1))"
+            texts[words[end].index] = "), \(isNumbered ? start : 0))"
+        }
+        return texts
     }
 
     /// The words around the operand of each sum and each cast to a number, and the function that checks it.

@@ -75,6 +75,7 @@ final class TypeChecks {
             switch origin {
             case .field(let marked?): "the field \(path(marked).excerpt)"
             case .column(_, let name): "the column \(name)"
+            case .key: "the column key"
             case .constant(let value) where value.byteCount > 0: value.excerpt
             default: nil
             }
@@ -87,9 +88,10 @@ final class TypeChecks {
         var isConstant = false
     }
 
-    private func operands(_ value: ValueFlow.Value) -> Set<Operand> {
+    /// What is always text counts as any text, unless `readsText`.
+    private func operands(_ value: ValueFlow.Value, readsText: Bool = false) -> Set<Operand> {
         value.reduce(into: []) { found, origin in
-            if let kinds = kindsRead[origin] {
+            if let kinds = kindsRead[origin], readsText || origin.kind != .text {
                 found.formUnion(kinds.map { Operand(kind: $0, isData: true) })
             } else {
                 let kind = origin == .epochText && isEpochNumeric ? .seconds : origin.kind
@@ -123,7 +125,8 @@ final class TypeChecks {
         if namesCollation, all.filter({ $0.kind == .time }).map(\.isData) == [true] {
             return .collation
         }
-        return affinity != .numeric && areNumbersAsText(all) ? .textOrder : nil
+        let read = operands(left.union(right), readsText: true)
+        return affinity != .numeric && areNumbersAsText(read) ? .textOrder : nil
     }
 
     private func mistake(_ own: Operand, _ other: Operand, isOrdered: Bool) -> Mistake? {

@@ -10,6 +10,9 @@ enum Origin: Hashable {
     /// A column of a table, whose values can have any kind.
     case column(ObjectIdentifier, name: String)
 
+    /// A table's `key`, and the results of a numbered call of a text function: text, but perhaps numerals.
+    case key(ObjectIdentifier), textCall(SQLValue?)
+
     /// The results of `strftime('%s')`, of another date function, and of anything else.
     case epochText, call(ValueKind), computed(ValueKind)
 
@@ -18,10 +21,10 @@ enum Origin: Hashable {
 
     static let unknown = computed(.unknown)
 
-    /// Whether its kinds show only when the query runs.
+    /// Whether the query notes the kinds of its values.
     var isData: Bool {
         switch self {
-        case .field, .column: true
+        case .field, .column, .key, .textCall: true
         default: false
         }
     }
@@ -33,6 +36,7 @@ enum Origin: Hashable {
         case .constant(let value): ValueKind(value)
         case .call(let kind), .computed(let kind): kind
         case .epochText: .digits(count: 10)
+        case .key, .textCall: .text
         case .field, .column, .record: .unknown
         }
     }
@@ -148,11 +152,29 @@ struct ValueFlow {
                 return [.comparison(all, all, isOrdered: true, .none)]
             case "nullif": return [.comparison(first, read(step.p2 + 1), isOrdered: false, .none)]
             case "count": return [.nullTest(first)]
+            case "printf", "format":
+                return Self.numericArguments(of: first.constant?.text?.text ?? "").map {
+                    .arithmetic(read(step.p2 + $0))
+                }
             case let name where Self.numericFunctions.contains(name): return [.arithmetic(first)]
             case let name: return [.argument(first, of: name)]
             }
         default: return []
         }
+    }
+
+    /// The positions of the arguments that `printf` reads as numbers.
+    private static func numericArguments(of format: String) -> [Int] {
+        var (areNumbers, isInField) = ([false], false)
+        for character in format {
+            if character == "%" { isInField.toggle() }
+            guard isInField, character == "*" || character.isLetter && character != "l" else {
+                continue
+            }
+            areNumbers.append(!"cqQswz".contains(character))
+            isInField = character == "*"
+        }
+        return areNumbers.indices.filter { areNumbers[$0] }
     }
 
     /// `IN`, `EXCEPT` and joins search a temporary table, and so compare with each row that is inserted.
@@ -271,6 +293,9 @@ struct ValueFlow {
         case "unixepoch": return [.call(.seconds)]
         case "julianday": return [.call(.instant)]
         case "->": return [.computed(.json)]
+        case Marks.textFunction:
+            let call = Origin.textCall(argument(1).constant)
+            return Value(argument(0).map { $0 == .computed(.text) ? call : $0 })
         case "->>", "json_extract", "jsonb_extract":
             return [step.p4.text.hasSuffix("(2)") ? .field(argument(1).constant) : .computed(.text)]
         case "strftime":
