@@ -109,12 +109,14 @@ struct Keyspaces: AsyncParsableCommand {
         }
 
         private func recoverability(_ client: EtcdClient) async throws -> Recoverability {
-            let drop = confirmation.previews ? DropKeyspaceRequest(name: name) : nil
+            let drop = DropKeyspaceRequest(name: name)
             do {
                 return Recoverability(retention: try await client.trash(dryRun: drop).retentionMs)
             } catch {
-                guard error.isUnimplemented else { throw error }
-                return .permanent
+                if error.isUnimplemented { return .permanent }
+                // Without a preview, the drop itself reports the error.
+                guard confirmation.previews else { return .unknown }
+                throw error
             }
         }
 

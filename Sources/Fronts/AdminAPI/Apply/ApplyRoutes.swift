@@ -38,7 +38,8 @@ enum ApplyRoutes {
                     "the cluster has changed since the plan was made, so nothing was applied"
                 )
             }
-            var plan = LossPlan(applying: changes, try await caller.recoverability())
+            let changed = plans.filter { !$0.changes.isEmpty }.map(\.tenant.name)
+            var plan = LossPlan(applying: changes, try await caller.recoverability(in: changed))
             if try Consent(dryRun: body.dryRun, accept: body.accept).approve(&plan) {
                 try await apply(plans, count: changes.count)
             }

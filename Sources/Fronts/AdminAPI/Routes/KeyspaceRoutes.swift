@@ -53,10 +53,10 @@ enum KeyspaceRoutes {
             let consent = try Consent(request)
             // Only a system keyspace's plan can have a risk.
             if consent.isDryRun || KeyspaceName.isSystem(TenantName.localName(of: drop.name)) {
-                try await caller.client.perform(DryRun(drop))
+                let trash = try await caller.client.perform(ListTrashRequest(dryRun: drop))
                 var plan = try await LossPlan.dropping(
                     keyspace: drop.name,
-                    caller.recoverability(),
+                    Recoverability(retention: trash.retentionMs),
                     among: caller.client.perform(ListKeyspacesRequest()).map(\.name)
                 )
                 guard try consent.approve(&plan) else { return try .plan(plan) }

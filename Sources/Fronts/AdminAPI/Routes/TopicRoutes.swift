@@ -67,7 +67,8 @@ enum TopicRoutes {
             let deletion = DeleteTopic(ByteSlice(try request.topic))
             if try Consent(request).isDryRun {
                 try await client.perform(DryRun(deletion))
-                return try .plan(.deleting(topic: request.topic, await caller.recoverability()))
+                let recovery = try await caller.recoverability(in: [request["tenant"] ?? ""])
+                return try .plan(.deleting(topic: request.topic, recovery))
             }
             try await client.perform(deletion)
             return .done

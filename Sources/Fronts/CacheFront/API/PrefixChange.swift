@@ -1,4 +1,5 @@
 internal import MartletAPIKit
+internal import MartletAdministration
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
@@ -173,7 +174,7 @@ struct PrefixChange: Sendable {
         let size =
             try await dropped.byteCount().map { "\($0) bytes" } ?? "an unknown number of bytes"
         let recovery = Recoverability(
-            retention: try await caller.refreshed().metadata.trashRetention
+            retention: try await caller.client.perform(TrashRetention(in: stored.tenant.name))
         )
         plan.add(
             .loss,
