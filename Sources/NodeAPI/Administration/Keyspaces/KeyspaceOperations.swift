@@ -84,7 +84,7 @@ extension ListKeyspacesRequest: AdminOperation {
 }
 
 extension OperationContext {
-    fileprivate func storedName(
+    func storedName(
         ofKeyspace name: String,
         for operation: ACLOperation
     ) throws -> String {
