@@ -190,6 +190,12 @@ extension Shard {
     public var isRecordMemoryShort: Bool { partitions.memory.isShort }
     public var isRecordMemoryFull: Bool { partitions.memory.isFull }
     public var diskPressure: DiskPressure { partitions.resources.diskPressure }
+
+    /// The bytes that a node must free to end its disk pressure; zero if that is not known.
+    public func diskShortage(of member: NodeID) -> Int {
+        member == node
+            ? partitions.resources.diskShortage : controlPlane.monitor.diskShortage(of: member)
+    }
     public var needsDiskMeasurement: Bool { partitions.diskSpace.needsMeasurement }
 
     public func partition(_ group: GroupID) -> Partition? { partitions[group] }

@@ -44,7 +44,7 @@ struct TrashExpiry {
         if purges.isEmpty, checksUntilSettled <= 0 {
             let nodes = shard.livenessObservations
             purges = TrashPressure(image, sizes: shard.controlPlane.loads.reportedSizes).purges(
-                fullNodes: nodes.full,
+                fullNodes: nodes.full.map { ($0, shard.diskShortage(of: $0)) },
                 downNodes: nodes.down,
                 lacksMemory: { shard.keyspaces.memory?.isNearlyFull(for: $0) == true }
             )

@@ -28,6 +28,12 @@ struct DiskReserve {
     /// The free space above the reserve once all pending bytes are written; negative inside the reserve.
     var headroom: Int { availableBytes.map { $0 - pendingBytes - byteCount } ?? .max }
 
+    /// The headroom that ends the pressure; it keeps a disk at the limit from changing state all the time.
+    private var hysteresis: Int { byteCount / 8 }
+
+    /// The bytes that must be freed before a disk under pressure returns to normal.
+    var shortage: Int { max(0, hysteresis - headroom) }
+
     /// Whether at least half of the reserve is left, which lagging replicas may catch up into.
     var allowsCatchUp: Bool { headroom >= -byteCount / 2 }
 
@@ -49,8 +55,7 @@ struct DiskReserve {
         self.availableBytes = availableBytes
         measurementCount += 1
         pendingBytes = nextPendingBytes
-        // The hysteresis keeps a disk at the limit from changing state with every measurement.
-        let needed = pressure == .normal ? 0 : byteCount / 8
+        let needed = pressure == .normal ? 0 : hysteresis
         if availableBytes < byteCount / 4 {
             pressure = .exhausted
         } else {

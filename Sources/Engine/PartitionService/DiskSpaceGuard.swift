@@ -116,7 +116,7 @@ public final class DiskSpaceGuard {
         }
         if shard != .home { actOnMeasurement() }
         let pressure = resources.diskPressure
-        monitor.announce(pressure)
+        monitor.announce(pressure, shortage: resources.diskShortage)
         guard engine.context.tick.number % PartitionLimits.ticksBetweenReclaims == 0 else { return }
         if pressure != .normal { reclaimSpace() }
         if pressure == .exhausted { transferPartitions() }
@@ -141,7 +141,7 @@ public final class DiskSpaceGuard {
 
     private func charge(_ byteCount: Int) {
         resources.updateReserve { $0.charge(recordBytes: byteCount) }
-        monitor.announce(resources.diskPressure)
+        monitor.announce(resources.diskPressure, shortage: resources.diskShortage)
     }
 
     /// Returns the sum over all shards.
@@ -158,7 +158,7 @@ public final class DiskSpaceGuard {
         let reserve = resources.diskReserve
         guard reserve.measurementCount != measurementCount else { return }
         measurementCount = reserve.measurementCount
-        monitor.announce(reserve.pressure)
+        monitor.announce(reserve.pressure, shortage: reserve.shortage)
         guard reserve.pressure == .normal, !isAmple else { return }
         // Flushing early keeps the journal's second copy of the records from rejecting producers.
         unwritten.update()

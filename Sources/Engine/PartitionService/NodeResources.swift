@@ -60,6 +60,9 @@ public final class NodeResources: Sendable {
         DiskPressure(rawValue: pressure.load(ordering: .relaxed)) ?? .normal
     }
 
+    /// The bytes that must be freed to end the disk pressure.
+    public var diskShortage: Int { diskPressure == .normal ? 0 : diskReserve.shortage }
+
     /// A shard's part of the node's snapshot bandwidth, which is divided among the shards that are sending.
     public func snapshotRate(of shard: ShardID, isSending: Bool, nodeBytesPerSecond: Int) -> Int {
         usage.withLock { usage in

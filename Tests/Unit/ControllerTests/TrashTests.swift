@@ -82,13 +82,14 @@ struct TrashTests {
     /// The names of the items that are purged early if every partition has 100 bytes.
     private func purges(
         full: [NodeID] = [],
+        shortage: Int = 0,
         down: [NodeID] = [],
         lacksMemory: Bool = false
     ) -> [String] {
         let groups = image.topics.flatMap(\.partitions).map(\.group) + image.keyspaces.map(\.group)
         let sizes = Dictionary(uniqueKeysWithValues: groups.map { ($0, 100) })
         return TrashPressure(image, sizes: sizes)
-            .purges(fullNodes: full, downNodes: down) {
+            .purges(fullNodes: full.map { ($0, shortage) }, downNodes: down) {
                 lacksMemory && image.keyspace(of: $0) != nil
             }
             .map(\.item.storedName)
@@ -127,6 +128,17 @@ struct TrashTests {
         #expect(purges().isEmpty && purges(full: [node]) == ["acme/b~2"])
         apply(.deletionPaused("test", topic: nil))
         #expect(purges(full: [node]).isEmpty)
+    }
+
+    @Test mutating func aFullDiskSparesWhatIsNegligibleAndTakesTenantsLast() {
+        create(tenant: "acme")
+        for name in ["a", "acme/b", "acme/c", "acme/d"] { create(name) }
+        delete("acme", .tenant)
+        delete("a")
+        let node = image.topics[0].partitions[0].replicas[0]
+        #expect(purges(full: [node]) == ["a~2"])
+        #expect(purges(full: [node], shortage: 16 * 200).map { $0.hasPrefix("acme") } == [true])
+        #expect(purges(full: [node], shortage: 10 << 30).isEmpty)
     }
 
     @Test mutating func aQuotaOrALackOfMemoryPurgesOnlyWhatHelps() {

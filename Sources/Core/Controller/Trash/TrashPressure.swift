@@ -30,6 +30,9 @@ public struct TrashPressure {
     /// One round frees an eighth of a tenant's trash on a full node, which then measures again.
     private static let rounds = 8
 
+    /// A full disk spares its smallest items, while together they free less than a sixteenth of what it lacks.
+    private static let negligibleShare = 16
+
     private let image: MetadataImage
     private let sizes: [GroupID: Int]
 
@@ -45,26 +48,20 @@ public struct TrashPressure {
 
     /// Each item at most once; `lacksMemory` tells whether a keyspace's tenant has used its share of a node.
     public func purges(
-        fullNodes: [NodeID],
+        fullNodes: [(node: NodeID, shortage: Int)],
         downNodes: [NodeID],
         lacksMemory: (GroupID) -> Bool
     ) -> [TrashPurge] {
         var purges = stranded(down: downNodes).map { TrashPurge($0, .nodeRemoval) }
         let byTenant = Dictionary(grouping: items) { image.payer(of: $0.ownedName) }
-        let tenants = byTenant.keys.sorted()
-        for tenant in tenants {
+        for tenant in byTenant.keys.sorted() {
             let own = byTenant[tenant] ?? []
             purges += beyondItemLimit(own, of: tenant).map { TrashPurge($0, .itemLimit) }
             purges += beyondQuota(own, of: tenant).map { TrashPurge($0, .storageQuota) }
             purges += round(of: own, counting: lacksMemory).map { TrashPurge($0, .memory) }
         }
-        for node in fullNodes {
-            // The largest trash pays, so that a tenant which deletes a lot does not evict the others' items.
-            let isHeld = { holds(node, $0) }
-            let itemLists = tenants.map { byTenant[$0] ?? [] }
-            let held = itemLists.map { bytes(of: $0, counting: isHeld) }
-            guard let largest = held.max().flatMap(held.firstIndex) else { continue }
-            purges += round(of: itemLists[largest], counting: isHeld).map { TrashPurge($0, .disk) }
+        for (node, shortage) in fullNodes {
+            purges += round(on: node, lacking: shortage).map { TrashPurge($0, .disk) }
         }
         var seen: Set<TrashID> = []
         return purges.filter { seen.insert($0.item.id).inserted }
@@ -94,6 +91,30 @@ public struct TrashPressure {
         return items.filter {
             $0.deletion.kind != .tenant && image.groups(of: $0).contains(where: lost.contains)
         }
+    }
+
+    /// The largest trash pays, so that a tenant which deletes a lot does not evict the others' items.
+    ///
+    /// Deleted tenants go last.
+    private func round(on node: NodeID, lacking shortage: Int) -> [TrashItem] {
+        let isHeld = { holds(node, $0) }
+        let held = items.map { (id: $0.id, bytes: bytes(of: [$0], counting: isHeld)) }
+        var (spared, total) = (Set<TrashID>(), 0)
+        // Of equal sizes, the newest is spared.
+        for item in held.reversed().sorted(by: { $0.bytes < $1.bytes }) {
+            total += item.bytes
+            guard total <= shortage / Self.negligibleShare else { break }
+            spared.insert(item.id)
+        }
+        let useful = items.filter { !spared.contains($0.id) }
+        let parts = useful.filter { $0.deletion.kind != .tenant }
+        let lists = Dictionary(grouping: parts.isEmpty ? useful : parts) {
+            image.payer(of: $0.ownedName)
+        }
+        .sorted { $0.key < $1.key }.map(\.value)
+        let sizes = lists.map { bytes(of: $0, counting: isHeld) }
+        guard let largest = sizes.max().flatMap(sizes.firstIndex) else { return [] }
+        return round(of: lists[largest], counting: isHeld)
     }
 
     private func round(of own: [TrashItem], counting counts: (GroupID) -> Bool) -> [TrashItem] {

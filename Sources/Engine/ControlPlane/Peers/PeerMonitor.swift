@@ -68,6 +68,9 @@ public final class PeerMonitor {
 
     public func diskPressure(of node: NodeID) -> DiskPressure { diskPressure[node] }
 
+    /// The bytes that a peer must free to end its disk pressure; zero if it has not told.
+    public func diskShortage(of node: NodeID) -> Int { diskPressure.shortage(of: node) }
+
     /// Whether the group can commit only with a node whose disk reserve is exhausted.
     public func isMajorityOutOfSpace(in replica: Replica) -> Bool {
         guard hasPeerUnderDiskPressure || diskPressure.sent == .exhausted else { return false }
@@ -78,8 +81,9 @@ public final class PeerMonitor {
     }
 
     /// Tells the peers of this node's disk pressure, if it has changed or a reminder is due.
-    public func announce(_ pressure: DiskPressure) {
-        guard let note = diskPressure.report(pressure, at: engine.context.tick) else { return }
+    public func announce(_ pressure: DiskPressure, shortage: Int) {
+        guard let note = diskPressure.report(pressure, shortage: shortage, at: engine.context.tick)
+        else { return }
         for peer in cluster.peers { engine.peers.send(.note(note), to: peer) }
     }
 
