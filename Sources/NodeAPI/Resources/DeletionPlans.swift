@@ -17,9 +17,7 @@ public enum Recoverability: Sendable, Equatable {
 
     public var sentence: String {
         switch self {
-        case .permanent:
-            return
-                "this cannot be undone: the trash is off, or the tenant is over its storage quota"
+        case .permanent: return "this cannot be undone, because the cluster's trash is off"
         case .unknown:
             return "this cannot be undone unless the cluster's trash is on, which could not be read"
         case .trash(let milliseconds):

@@ -109,14 +109,12 @@ struct Keyspaces: AsyncParsableCommand {
         }
 
         private func recoverability(_ client: EtcdClient) async throws -> Recoverability {
-            let drop = DropKeyspaceRequest(name: name)
+            let drop = confirmation.previews ? DropKeyspaceRequest(name: name) : nil
             do {
                 return Recoverability(retention: try await client.trash(dryRun: drop).retentionMs)
             } catch {
-                if error.isUnimplemented { return .permanent }
-                // Without a preview, the drop itself reports the error.
-                guard confirmation.previews else { return .unknown }
-                throw error
+                guard error.isUnimplemented else { throw error }
+                return .permanent
             }
         }
 

@@ -47,7 +47,7 @@ extension Topics {
                 let subject = names.count == 1 ? names[0] : Count.of(names.count, "topic")
                 var recovery = Recoverability.unknown
                 let isApproved = try await confirmation.approve(typing: subject) {
-                    recovery = try await recoverability(of: names[0], client)
+                    recovery = try await recoverability(client)
                     return .deleting(topics: names, recovery)
                 } identity: {
                     var ids: [KafkaUUID] = []
@@ -92,12 +92,9 @@ extension Topics {
             value.show(as: output.format) { for row in rows { Output.message(row.message) } }
         }
 
-        /// Deleting a topic does not need the right to read its settings, or the cluster's.
-        private func recoverability(
-            of topic: String,
-            _ client: KafkaClient
-        ) async throws -> Recoverability {
-            let settings = (try? await client.settings.ofCluster()) ?? []
+        /// Deleting a topic does not need the right to read the cluster's settings.
+        private func recoverability(_ client: KafkaClient) async throws -> Recoverability {
+            guard let settings = try? await client.settings.ofCluster() else { return .unknown }
             let isDisabled = settings.contains {
                 $0.name == "delete.topic.enable" && $0.value == "false"
             }
@@ -107,20 +104,7 @@ extension Topics {
                     "delete.topic.enable is false"
                 )
             }
-            let resource = DescribeConfigsRequest.Resource(
-                resourceType: 2,
-                resourceName: topic,
-                configurationKeys: [Trash.retentionSetting]
-            )
-            let response: DescribeConfigsResponse? = try? await client.call(
-                DescribeConfigsRequest(resources: [resource])
-            )
-            guard let answer = response?.resources.first, answer.errorCode == .none else {
-                return .unknown
-            }
-            // An older server has only the cluster's value.
-            let value = (answer.configs + settings).first { $0.name == Trash.retentionSetting }?
-                .value
+            let value = settings.first { $0.name == Trash.retentionSetting }?.value
             return Recoverability(retention: value.flatMap { Int64($0) })
         }
     }

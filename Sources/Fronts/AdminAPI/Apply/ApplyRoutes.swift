@@ -38,8 +38,7 @@ enum ApplyRoutes {
                     "the cluster has changed since the plan was made, so nothing was applied"
                 )
             }
-            let changed = plans.filter { !$0.changes.isEmpty }.map(\.tenant.name)
-            var plan = LossPlan(applying: changes, try await caller.recoverability(in: changed))
+            var plan = LossPlan(applying: changes, try await caller.recoverability())
             if try Consent(dryRun: body.dryRun, accept: body.accept).approve(&plan) {
                 try await apply(plans, count: changes.count)
             }

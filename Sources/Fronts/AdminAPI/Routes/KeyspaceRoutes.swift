@@ -53,10 +53,10 @@ enum KeyspaceRoutes {
             let consent = try Consent(request)
             // Only a system keyspace's plan can have a risk.
             if consent.isDryRun || KeyspaceName.isSystem(TenantName.localName(of: drop.name)) {
-                let trash = try await caller.client.perform(ListTrashRequest(dryRun: drop))
+                try await caller.client.perform(DryRun(drop))
                 var plan = try await LossPlan.dropping(
                     keyspace: drop.name,
-                    Recoverability(retention: trash.retentionMs),
+                    caller.recoverability(),
                     among: caller.client.perform(ListKeyspacesRequest()).map(\.name)
                 )
                 guard try consent.approve(&plan) else { return try .plan(plan) }

@@ -67,8 +67,7 @@ enum TopicRoutes {
             let deletion = DeleteTopic(ByteSlice(try request.topic))
             if try Consent(request).isDryRun {
                 try await client.perform(DryRun(deletion))
-                let recovery = try await caller.recoverability(in: [request["tenant"] ?? ""])
-                return try .plan(.deleting(topic: request.topic, recovery))
+                return try .plan(.deleting(topic: request.topic, await caller.recoverability()))
             }
             try await client.perform(deletion)
             return .done

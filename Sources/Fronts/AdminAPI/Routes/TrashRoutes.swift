@@ -102,12 +102,8 @@ enum TrashRoutes {
 }
 
 extension Caller {
-    /// Whether what is deleted now could be restored: topics and keyspaces of `tenants`, or else a tenant.
-    func recoverability(in tenants: [String] = []) async throws -> Recoverability {
-        var retention = try await refreshed().metadata.trashRetention ?? 0
-        for tenant in tenants {
-            retention = min(retention, try await client.perform(TrashRetention(in: tenant)))
-        }
-        return Recoverability(retention: retention)
+    /// Whether what is deleted now could be restored.
+    func recoverability() async throws -> Recoverability {
+        Recoverability(retention: try await refreshed().metadata.trashRetention)
     }
 }

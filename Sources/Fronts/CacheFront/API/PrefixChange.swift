@@ -1,5 +1,4 @@
 internal import MartletAPIKit
-internal import MartletAdministration
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
@@ -174,7 +173,7 @@ struct PrefixChange: Sendable {
         let size =
             try await dropped.byteCount().map { "\($0) bytes" } ?? "an unknown number of bytes"
         let recovery = Recoverability(
-            retention: try await caller.client.perform(TrashRetention(in: stored.tenant.name))
+            retention: try await caller.refreshed().metadata.trashRetention
         )
         plan.add(
             .loss,

@@ -71,12 +71,6 @@ struct ConfigHandler: RequestHandler {
                 .filter { wanted.includes($0.name) }
                 .map { clusterSettings.describe($0, of: entry.topic) }
                 .map { $0.response(to: request) }
-            // It is no setting of the topic, so only a client that names it gets it.
-            if wanted.configurationKeys?.contains(Trash.retentionSetting) == true {
-                let kept = shard.metadata?.trashRetention(of: entry.topic.name, context.quotas)
-                let config = ConfigEntry(Trash.retentionSetting, .long, "\(kept ?? 0)")
-                answer.configs.append(config.response(to: request))
-            }
         case .broker: BrokerConfigs(context: context).describe(wanted, request, &answer)
         case .group:
             do throws(AdminError) {

@@ -1,51 +1,18 @@
 internal import MartletBytes
-public import MartletController
+internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 public import MartletKeyspaceModel
 internal import MartletModel
-public import MartletSessions
+internal import MartletSessions
 
 extension ListTrashRequest: AdminOperation {
     public var action: String { "ListTrash" }
 
     public func plan(in context: OperationContext) throws -> Plan<ListTrashResponse> {
-        var retention = context.image.trashRetention ?? 0
-        if let dryRun {
-            _ = try DryRun(dryRun).plan(in: context)
-            let stored = try context.storedName(ofKeyspace: dryRun.name, for: .delete)
-            retention = context.image.trashRetention(of: stored, context.node.quotas)
-        }
+        if let dryRun { _ = try DryRun(dryRun).plan(in: context) }
         let items = context.image.trash.items.compactMap(context.summary)
-        return Plan(ListTrashResponse(items: items, retentionMs: retention))
-    }
-}
-
-/// How many milliseconds a tenant's topic or keyspace would stay in the trash if it were deleted now.
-public struct TrashRetention: AdminOperation {
-    private let tenant: String
-
-    /// Only a cluster admin gets the answer for another tenant than its own.
-    public init(in tenant: String) { self.tenant = tenant }
-
-    public var action: String { "ListTrash" }
-
-    public func plan(in context: OperationContext) throws -> Plan<Int64> {
-        let named = context.authority.isClusterAdmin ? context.image.tenancy[name: tenant] : nil
-        let prefix = try (named ?? context.ownTenant()).qualify("")
-        return Plan(context.image.trashRetention(of: prefix, context.node.quotas))
-    }
-}
-
-extension MetadataImage {
-    /// Zero if a deletion of the stored name would be permanent, or its tenant's quota would purge it at once.
-    public func trashRetention(of stored: String, _ quotas: QuotaEnforcer) -> Int64 {
-        if let tenant = tenancy.owner(of: stored), let quota = tenant.quotas[.storageBytes],
-            quotas.storageBytes(of: tenant.id) > quota
-        {
-            return 0
-        }
-        return trashRetention ?? 0
+        return Plan(ListTrashResponse(items: items, retentionMs: context.image.trashRetention ?? 0))
     }
 }
 
