@@ -84,7 +84,7 @@ extension ListKeyspacesRequest: AdminOperation {
 }
 
 extension OperationContext {
-    func storedName(
+    fileprivate func storedName(
         ofKeyspace name: String,
         for operation: ACLOperation
     ) throws -> String {
