@@ -113,8 +113,29 @@ def test_numbers_as_text_are_rejected_until_they_are_cast(query, peer):
         expected = peer(spell(template, field("number")))
         for x in field("number"), f"CAST({field('digits')} AS REAL)", f"{field('mixed')} + 0":
             assert outcome(query, spell(template, x)) == expected, (template, x)
-        for x in *map(field, ["digits", "mixed", "gaps", "times"]), "value ->> ('dig' || 'its')":
+        for x in (
+            *map(field, ["digits", "mixed", "gaps", "times"]),
+            *("value ->> ('dig' || 'its')", f"trim({field('digits')})"),
+        ):
             assert "; write " in outcome(query, spell(template, x)), (template, x)
+
+
+def test_numerals_in_keys_and_in_computed_text_are_not_sorted_as_text(query):
+    calls = ["key", "lower(key)", "upper(value ->> 'digits')", "rtrim(ltrim(key))"]
+    for x in *calls, "replace('$' || key, '$', '')", "substr('id-' || key, 4)":
+        for sql in f"SELECT max({x}) FROM t", f"SELECT offset FROM t ORDER BY {x}":
+            assert "numbers are stored as text" in outcome(query, sql), sql
+        assert query(f"SELECT max(CAST({x} AS REAL)), max(CAST({x} AS TEXT)) FROM t") == [[1500.5, "9"]]
+    for sql in "SELECT max(key) FROM keys", "SELECT key FROM keys ORDER BY key":
+        assert "numbers are stored as text" in outcome(query, sql), sql
+    assert query("SELECT max(trim('$' || key)), max(substr(key, 1, 1)) FROM t") == [["$9", "9"]]
+
+
+def test_printf_reads_only_numbers_as_numbers(cluster):
+    sql = "SELECT printf('%s 100%% %*.2f', value ->> 'word', 5, value ->> '{}') AS x FROM t LIMIT 1"
+    assert json.loads(cluster.cli("query", sql.format("digits"), "-o", "json").stdout)["x"] == "ab 100%  9.00"
+    failed = run(*cluster.cli_command("query", sql.format("word")), check=False)
+    assert failed.returncode and "text is used as a number" in failed.stderr
 
 
 def test_only_numbers_and_their_texts_are_calculated_with(query, peer):
@@ -154,7 +175,7 @@ def test_a_condition_or_a_cast_chooses_a_type(query):
         "max(n) FROM (SELECT count(*) OVER (PARTITION BY value ->> 'gaps' ORDER BY offset) n FROM t)": 1,
         "count(DISTINCT coalesce(value ->> 'sparse', 'none')) FROM t": 4,
         "sum(k.value) FROM t JOIN keys k ON k.key = t.value ->> 'number'": 1634.5,
-        "max(key) FROM keys": "9",
+        "max(CAST(key AS TEXT)) FROM keys": "9",
         "CAST('1e3' AS INTEGER)": 1000,
     }.items():
         assert outcome(query, "SELECT " + sql) == [[expected]], sql
