@@ -133,6 +133,17 @@ def test_redis_py_on_any_node(tenants, acme):
             first.execute_command(*words)
 
 
+def test_a_restored_tenant_has_its_unflushed_writes(tenants):
+    owner = tenants.create_tenant("undone")
+    cache_cli(owner, "prefix", "set", "back:", "--mode", "write-back", "--delay", "1m")
+    keys = [f"back:{number}" for number in range(5)]
+    set_each(client(owner), keys, "x")
+    for words in ("tenant", "delete"), ("trash", "restore"):
+        tenants.admin.cli(*words, "undone")
+        tenants.sync()
+    assert wait_until(lambda: client(owner).mget(keys), ignore=UNAVAILABLE) == [b"x"] * 5
+
+
 def test_databases_are_separate(tenants):
     owner = tenants.create_tenant("databases")
     zero, one, last = (client(owner, db=number) for number in (0, 1, 15))
