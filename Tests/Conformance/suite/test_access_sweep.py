@@ -231,6 +231,16 @@ def test_a_user_without_a_password_can_be_deleted(site, name):
     assert served(uses) == set()
 
 
+def test_a_dry_run_finds_a_user_that_is_only_a_groups_member(site, name):
+    assert site.acme.cli("user", "delete", name, "--dry-run", check=False).returncode == 1
+    api = AdminAPI.of(site.acme)
+    api.put(f"user-groups/{name}", {"members": [name]})
+    for account, user in ((site.acme, name), (site.admin, f"acme/{name}")):
+        assert "would delete" in account.cli("user", "delete", user, "--dry-run").stdout
+    assert {"name": name, "members": [name]} in api.items("user-groups")
+    site.acme.cli("user", "delete", name, "--yes")
+
+
 def test_a_new_password_ends_only_what_used_the_old_one(site, name):
     user = site.create_user(f"acme/{name}")
     uses = logins(site, user, site.certificate(user.login))
@@ -294,7 +304,7 @@ def test_a_deny_rule_holds_for_a_keyspaces_own_users(site):
 
 def test_a_deny_rule_that_would_not_hold_is_rejected(site, single):
     for resource in ("--keyspace k", "--subject s", "--flag-set f", "--service s", "--cluster"):
-        done = single.cli("acl", "add", "--deny", "*", "--operation", "all", *resource.split(), check=False)
+        done = single.cli("acl", "add", "--deny", "bob", "--operation", "all", *resource.split(), check=False)
         assert done.returncode and "cluster secure" in done.stderr
     done = site.acme.cli("acl", "add", "--deny", "*", "--operation", "alter", "--cluster", check=False)
     assert done.returncode and "cannot restrict the admin" in done.stderr

@@ -115,6 +115,18 @@ def test_only_prune_deletes_and_only_what_the_file_manages(tenants, martlet):
     assert martlet("diff", everything, "--prune", account=tenants.admin) == "no changes\n"
 
 
+def test_a_pruned_user_keeps_the_rules_that_the_file_has(tenants, martlet):
+    admin = tenants.create_tenant("regranted")
+    tenants.create_user("regranted/old")
+    kept = "acls:\n  - {allow: old, operations: [read], topic: kept}\n"
+    martlet("apply", kept + "  - {allow: old, operations: [read], topic: other}\n", account=admin)
+    martlet("apply", kept + "users: []\n", "--prune", account=admin)
+    api = AdminAPI.of(admin)
+    assert [user["name"] for user in api.items("users")] == ["admin"]
+    assert [(acl["user"], acl["resource_name"]) for acl in api.items("acls")] == [("old", "kept")]
+    assert martlet("diff", kept + "users: []\n", "--prune", account=admin) == "no changes\n"
+
+
 def test_the_requested_number_of_replicas_is_compared(tenants, martlet):
     admin = tenants.create_tenant("counted")
     for fields in "replicas: 2", "settings: {replication.factor: auto}", "settings: {replication.factor: 2}":
