@@ -1,3 +1,4 @@
+internal import MartletBytes
 public import MartletController
 
 /// What the caller of a management call may administer.
@@ -75,6 +76,15 @@ public struct CallAuthority: Sendable {
     public func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
         if isClusterAdmin, !isOpen, resource.type == .cluster { return true }
         guard let permissions else { return isClusterAdmin }
+        // Kafka's port has no admin either until the cluster is secured.
+        if isOpen, resource.type == .topic { return permissions.allows(operation, resource) }
+        // Managing a durable prefix's partitions reveals none of the keys that a rule may deny.
+        if isTenantAdmin, resource.type == .keyspace,
+            [.create, .alter, .delete].contains(operation),
+            DurablePartition(keyspaceName: resource.name.text) != nil
+        {
+            return true
+        }
         guard !permissions.denies(operation, resource) else { return false }
         return isClusterAdmin || permissions.allows(operation, resource)
             || operation == .create && permissions.allows(.create, .cluster)

@@ -232,7 +232,7 @@ def test_a_user_without_a_password_can_be_deleted(site, name):
 
 
 def test_a_dry_run_finds_a_user_that_is_only_a_groups_member(site, name):
-    assert site.acme.cli("user", "delete", name, "--dry-run", check=False).returncode == 1
+    assert "add a deny rule" in site.acme.cli("user", "delete", name, "--dry-run", check=False).stderr
     api = AdminAPI.of(site.acme)
     api.put(f"user-groups/{name}", {"members": [name]})
     for account, user in ((site.acme, name), (site.admin, f"acme/{name}")):
@@ -300,6 +300,18 @@ def test_a_deny_rule_holds_for_a_keyspaces_own_users(site):
         client.put(b"k", b"v")
         assert not attempt(lambda client=client: client.get(b"k"))
         assert not attempt(lambda client=client: client.put(b"k", b"v", prev_kv=True))
+
+
+def test_a_deny_rule_on_cache_keys_leaves_admins_the_prefixes(site):
+    api = AdminAPI.of(site.acme)
+    rule = {"user": "*", "resource_type": "cache-key", "resource_name": "frozen", "deny": True}
+    write, read = ([rule | {"operation": each}] for each in ("write", "read"))
+    change(site, "acme", "add", write + read)
+    api.put("cache/prefix", {"mode": "durable", "partitions": 1}, prefix="d:")
+    assert api.status("DELETE", "cache/prefix", prefix="d:", accept="durable-data") == 403
+    change(site, "acme", "remove", write)
+    api.delete("cache/prefix", prefix="d:", accept="durable-data")
+    change(site, "acme", "remove", read)
 
 
 def test_a_deny_rule_that_would_not_hold_is_rejected(site, single):

@@ -109,6 +109,20 @@ def test_a_services_keyspace_is_no_way_around_its_rules(cluster, api, kind, keys
             assert is_denied(cluster.etcd(node, f"__martlet_{keyspace}").prefix, b"\1")
 
 
+def test_the_trash_is_no_way_around_a_rule(cluster, api):
+    for topic in ("live", "trashed"):
+        api.post("topics", {"name": topic})
+        api.delete(f"topics/{topic}")
+    api.post("topics", {"name": "live"})
+    for topic, option in (("live", "--rename-existing"), ("trashed", "--as")):
+        [item] = [each for each in api.items("trash") if each["name"] == topic]
+        with denying(cluster, "*", "--operation", "read", "--topic", topic):
+            assert cluster.cli("trash", "restore", topic, option, "moved", "--yes", check=False).returncode
+            assert item["id"] not in [each["id"] for each in api.items("trash")]
+    assert api.status("GET", "topics/moved") == 404
+    cluster.cli("trash", "restore", "trashed", "--as", "moved")
+
+
 def test_a_rule_on_the_cluster_holds_and_can_be_removed(cluster, api):
     with denying(cluster, "*", "--operation", "all", "--keyspace", "*"):
         with denying(cluster, "*", "--operation", "all", "--cluster"):

@@ -37,6 +37,9 @@ extension DropKeyspaceRequest: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         let stored = try context.storedName(ofKeyspace: name, for: .delete)
+        if context.image.keyspace(named: stored)?.partition != nil {
+            try context.requireWritingAllCacheKeys(in: stored)
+        }
         // A restore drops only what it has staged.
         let record =
             context.authority.identity.has(.restore) ? nil : context.trashRecord(.keyspace, stored)
@@ -84,6 +87,23 @@ extension ListKeyspacesRequest: AdminOperation {
 }
 
 extension OperationContext {
+    /// A partition's name does not tell its prefix, so it may hold any key that a rule protects.
+    fileprivate func requireWritingAllCacheKeys(in partition: String) throws {
+        guard let tenant = image.tenancy.owner(of: partition),
+            tenant.id == authority.identity.tenant
+        else { return }
+        for rule in tenant.acls where rule.type == .cacheKey && !rule.isAllowed {
+            guard authority.permissions?.denies(.write, ACLResource(.cacheKey, rule.name)) == true
+            else { continue }
+            var error = OperationError(
+                .denied,
+                "permission denied: deleting durable keys may bypass the rule \(TenantACL(rule).text)"
+            )
+            error.deniedResource = "keyspace \(partition)"
+            throw error
+        }
+    }
+
     fileprivate func storedName(
         ofKeyspace name: String,
         for operation: ACLOperation

@@ -61,8 +61,18 @@ extension DeleteUserRequest: AdminOperation {
                     + "'martlet user revoke'"
             )
         }
-        let now = context.node.wallClock.milliseconds
-        return Plan(.ownerDeleted(.user(stored), at: now), "user \(name)") { _, _ in }
+        let record = ClusterRecord.ownerDeleted(
+            .user(stored),
+            at: context.node.wallClock.milliseconds
+        )
+        if case .refused(.userNotFound) = context.image.preview(record) {
+            throw OperationError(
+                .notFound,
+                "no user \(name.clipped); see martlet user list. To end access that comes only from a "
+                    + "token's groups or from rules for *, add a deny rule: martlet acl add --deny"
+            )
+        }
+        return Plan(record, "user \(name)") { _, _ in }
     }
 }
 
