@@ -45,7 +45,7 @@ struct ShareGroupHandler: CoordinatorHandler {
         (beat.clientID, beat.clientHost) = (call.clientID ?? .empty, call.client.host)
         let settings = ShareGroupSettings(of: group, on: shard)
         beat.needsStartOffsets = settings.offsetReset != .earliest && shard.hasSafeQueues
-        let catalog = coordinators.catalog(of: call.scope.tenant.name)
+        let catalog = catalog(for: beat, in: coordinator.group(group), of: call.scope.tenant.name)
         coordinator.heartbeat(beat, catalog: catalog, timing: settings.timing) { [beat] error in
             if let error { return fail(ShareError(coordinator: error)) }
             let starter = context.shares.starter
@@ -70,6 +70,25 @@ struct ShareGroupHandler: CoordinatorHandler {
                 }
             }
         }
+    }
+
+    /// The member's topics; one in the trash has no partitions, so the group keeps it but does not assign it.
+    private func catalog(
+        for beat: ShareHeartbeat,
+        in record: ShareGroupRecord?,
+        of tenant: String
+    ) -> TopicCatalog {
+        let live = coordinators.catalog(of: tenant)
+        guard let record, shard.hasSafeQueues else { return live }
+        let names = beat.subscription ?? record.member(beat.member)?.subscription ?? []
+        let topics = Set(names).sorted().compactMap { name -> CatalogTopic? in
+            if let topic = live.topic(name) { return topic }
+            guard let id = record.topic(name)?.id,
+                shard.metadata?.topic(TopicID(catalogID: id))?.isDeleted == true
+            else { return nil }
+            return CatalogTopic(name: name, id: id, partitionCount: 0)
+        }
+        return TopicCatalog(version: live.version, topics)
     }
 
     func describeGroups(_ request: ShareGroupDescribeRequest, _ call: Call) {

@@ -46,7 +46,7 @@ final class ShareTopicStarter: RequestHandler {
         // Without members, no heartbeat follows a topic that was created again.
         if record.isEmpty, let tenant = shard.metadata?.tenancy[TenantID(owning: id)] {
             let catalog = coordinators.catalog(of: tenant.name)
-            assigned = assigned.map { catalog.topic($0.name) ?? $0 }
+            assigned = record.topics.map { catalog.topic($0.name) ?? $0 }
         }
         let topics = current(assigned)
         guard topics != started[id] ?? [] else { return }
