@@ -167,6 +167,70 @@ def test_a_dry_run_names_every_access_change(tenants, root):
     assert backup(root, *command, "--skip-existing")["access_changes"] == []
 
 
+def test_users_that_were_deleted_since_the_backup_stay_out(tenants, root):
+    admin = tenants.create_tenant("staff")
+    for user in ("bob", "carl", "dora"):
+        tenants.create_user(f"staff/{user}")
+    # An earlier deletion of the same name does not count.
+    admin.cli("user", "delete", "dora", "--yes")
+    tenants.create_user("staff/dora")
+    for user in ("bob", "dora"):
+        tenants.allow(f"staff/{user}", "--operation", "read", "--topic", "pay")
+    admin.cli("acl", "add", "--deny", "bob", "--operation", "write", "--topic", "pay")
+    admin.cli("user", "set-group", "ops", "carl")
+    admin.cli("user", "set-group", "all", "carl", "dora")
+    command = ["restore", backup(root, "create")["id"], "--tenant", "staff"]
+    for user in ("bob", "carl"):
+        admin.cli("user", "delete", user, "--yes")
+    for flags in (["--dry-run"], []):
+        result = backup(root, *command, "--skip-existing", *flags)
+        assert result["access_changes"] == []
+        left_out = [note.split()[1] for note in result["notes"] if "was deleted since" in note]
+        assert left_out == ["staff/bob", "staff/carl"]
+    # Its certificates need no password, so the admin role must not come back either.
+    root.cli("user", "delete", "staff/admin", "--yes")
+    changes = backup(root, *command, "--as", "former")["access_changes"]
+    assert [change for change in changes if not change.startswith("revoke")] == [
+        "create tenant former",
+        "create user group former/all of dora",
+        "create user former/dora with its backed-up password",
+        "tenant former: deny bob write on topic pay from host *",
+        "tenant former: allow dora read on topic pay from host *",
+    ]
+
+
+def test_a_deleted_users_topic_stays_closed_without_logins(make_cluster, tmp_path):
+    cluster = make_cluster(1, flags=["--admin-api", "anonymous", "--backup-store", tmp_path / "store"])
+    rule = ["--allow", "bob", "--operation", "read", "--topic"]
+    for topic in ("pay", "other"):
+        cluster.cli("acl", "add", *rule, topic)
+    at = ["--endpoints", cluster.nodes[0].http]
+    saved = json.loads(run(MARTLET, "backup", "create", "-o", "json", *at).stdout)["id"]
+    cluster.cli("acl", "remove", *rule, "pay", "--yes")
+    cluster.cli("user", "delete", "bob", "--yes")
+    done = run(MARTLET, "backup", "restore", saved, "--tenant", "default", "--skip-existing", *at)
+    assert "deny (deleted) all on topic pay" in done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("kind", ["topic", "keyspace"])
+def test_a_new_name_does_not_bypass_a_deny_rule(root, kind):
+    root.cli(kind, "create", "pay", role="kafka" if kind == "topic" else "etcd")
+    restore = ["backup", "restore", backup(root, "create")["id"]]
+    item = [f"--{kind}", "pay", "--as", "pay3"]
+    for operation, name, selection in (
+        ("read", "pay", item),
+        ("read", "pay", [f"--{kind}", "default/pay", "--as", "pay3"]),
+        ("read", "pay", ["--tenant", "default", "--as", "copy"]),
+        ("write", "pay3", item),
+    ):
+        rule = ["--deny", "root", "--operation", operation, f"--{kind}", name]
+        root.cli("acl", "add", *rule)
+        refused = root.cli(*restore, *selection, role="http-tls", check=False)
+        root.cli("acl", "remove", *rule, "--yes")
+        assert refused.returncode == 77 and f"{operation} {kind} {name}" in refused.stderr
+    root.cli(*restore, *item, role="http-tls")
+
+
 def test_a_dry_run_rejects_the_same_settings_and_acls(root, store):
     saved = backup(root, "create")["id"]
     manifest = store / "backups/manifests" / saved
