@@ -1,13 +1,14 @@
 """Share groups with the Java and librdkafka share consumers, on three nodes with TLS and authentication."""
 
 import json
+import re
 import subprocess
 from contextlib import closing
 
 import pytest
 from confluent_kafka import AcknowledgeType, KafkaException
 
-from harness import create_topic, produce
+from harness import consume, create_topic, produce, wait_until
 from harness.admin import with_admin_api
 from harness.share import configure, describe, drain, queue, share_consumer, take
 
@@ -61,6 +62,25 @@ def test_the_first_jobs_of_an_added_partition_are_counted_and_delivered(acme, na
         produce(acme, name, [b"%d" % partition] * 2, partition=partition)
     assert [each["lag"] for each in describe(acme, name)["partitions"]] == [2, 2]
     assert sorted(drain(acme, name, name, 4)) == [(b"0", 1), (b"0", 1), (b"1", 1), (b"1", 1)]
+
+
+def test_dead_letters_wait_while_a_rule_denies_writing_their_topic(tenants, acme, name):
+    dead = create_topic(acme, f"{name}-dead", replicas=2)
+    produce(acme, create_topic(acme, name, replicas=2), [b"job"])
+    configure(acme, name, {"errors.deadletterqueue.topic.name": dead})
+    rule = ["--deny", "*", "--operation", "write", "--topic", dead]
+    acme.cli("acl", "add", *rule)
+
+    def failures():
+        pages = "".join(node.get("/metrics")[1] for node in tenants.cluster.running)
+        return sum(map(int, re.findall(r"^martlet_share_dead_letter_failures_total (\d+)", pages, re.M)))
+
+    before = failures()
+    queue(acme, "consume", name, name, "--ack", "reject")
+    wait_until(lambda: failures() >= before + 2, "attempts to write the letter")
+    assert consume(acme, dead) == []
+    acme.cli("acl", "remove", *rule, "--yes")
+    assert wait_until(lambda: consume(acme, dead), "the dead letter")[0].value() == b"job"
 
 
 def test_a_restored_group_continues_at_its_first_unfinished_record(tenants, acme, name):
