@@ -1,6 +1,7 @@
 internal import MartletClientCore
 internal import MartletController
 internal import MartletKeyspaceModel
+internal import MartletUserInput
 
 /// What a tenant contains now, as far as a manifest manages it; names have no tenant prefix.
 public struct TenantState: Sendable {
@@ -128,6 +129,11 @@ public struct TenantPlanner {
         let existing = Set(current.users?.map { ExactName($0.name) } ?? [])
         for user in users {
             if !existing.contains(ExactName(user.name)) {
+                guard !user.name.contains(":") else {
+                    throw ManifestError(
+                        "invalid user name '\(Redaction.user(user.name))': give the password separately"
+                    )
+                }
                 guard let password = user.password ?? user.initialPassword else {
                     throw ManifestError(
                         "user \(user.name) of tenant \(tenant) does not exist yet, so it needs a password",
