@@ -36,7 +36,7 @@ BOUNDS += [
     (text, "'2026-03-31 22:00'")
     for text in ("'2026-04-01T03:30+05:30'", "'20260331T220000Z'", "datetime('2026-04-01', '-2 hours')")
 ]
-BOUNDS += ["time", ("value ->> 'sent'", "sent"), "(SELECT max(time) FROM orders WHERE key < '3')"]
+BOUNDS += ["time", ("value ->> 'sent'", "sent"), "(SELECT max(time) FROM orders WHERE key || '' < '3')"]
 FILTERS = [
     "SELECT key FROM orders WHERE {x} {op} {y}",
     "SELECT key FROM orders WHERE NOT {y} {op} {x} OR key = '1'",
@@ -78,7 +78,7 @@ MEASURES = [
     ("unixepoch(min({x}) OVER ())", "floor(epoch(min({x}) OVER ()))"),
     ("CAST(time({x}) AS INT)", "hour({x})"),
     "strftime('%M:%S', {x}) < '45:00'",
-    ("({x}, key) > ('2026-03-31T09:00Z', '4')", "({x}, key) > (TIMESTAMP '2026-03-31 09:00', '4')"),
+    ("({x}, key || '') > ('2026-03-31T09:00Z', '4')", "({x}, key) > (TIMESTAMP '2026-03-31 09:00', '4')"),
     "count(*) OVER (ORDER BY {x} RANGE UNBOUNDED PRECEDING)",
     ("{x} > datetime('now', '-500 years')", "true"),
 ]

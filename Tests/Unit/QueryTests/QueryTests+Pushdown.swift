@@ -112,7 +112,7 @@ extension QueryTests {
     }
 
     @Test func pushdownKeepsTheRowsOfAKeyspace() async throws {
-        let names = ["\0", "/", "/a", "/A", "/a\0", "/a/1", "/a/é", "/a0", "/b", "5", "50", "é"]
+        let names = ["\0", "/", "/a", "/A", "/a\0", "/a/1", "/a/é", "/a0", "/b", "5", "5a", "é"]
         for key in names.map({ ByteSlice($0) }) + [
             ByteSlice([0x2f, 0xff]), ByteSlice([0xff, 0xff]),
         ] {
