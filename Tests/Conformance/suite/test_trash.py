@@ -3,10 +3,12 @@
 import itertools
 import json
 import os
+import shutil
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 
 import grpc
 import pytest
@@ -234,23 +236,151 @@ def test_a_producer_that_saw_its_topic_vanish_loses_no_acknowledged_record(tenan
     assert_stored_once(values(acme, name), acknowledged)
 
 
-def test_a_restored_topic_tells_a_retry_from_a_reused_sequence_number(tenants, acme, name):
-    started = now()
+class RawProducers:
+    """Sends single batches of one record, in epoch 0, to the topic's current leader."""
 
-    def send(producer, sequence, value, timestamp=started):
-        records = batch([(timestamp, None, value)], producer=(producer, 0, sequence))
-        return produce_once(connection, name, records, encode=batch_frame)
+    def __init__(self, tenants, account, topic):
+        self.tenants, self.account, self.topic, self.started = tenants, account, topic, now()
+        self.connect()
 
+    def connect(self):
+        self.tenants.sync()
+        broker = wait_for_leaders(AdminClient(self.account.kafka_config()), self.topic)[0].leader
+        self.connection = self.account.raw_kafka(self.tenants.cluster.brokers()[broker])
+
+    def send(self, producer, sequence, value, later=0):
+        records = batch([(self.started + later, None, value)], producer=(producer, 0, sequence))
+        return produce_once(self.connection, self.topic, records, encode=batch_frame)
+
+    def retry(self, *arguments, **options):
+        for _ in range(100):
+            if (code := self.send(*arguments, **options)) != KafkaError.NOT_ENOUGH_REPLICAS:
+                break
+            time.sleep(0.05)
+        return code
+
+
+def interrupt(way, tenants, owner, topic):
+    """Deletes the topic, brings one of its name back, and returns those that may have its records."""
+    if way == "tenant":
+        tenant = owner.login.partition("/")[0]
+        tenants.admin.cli("tenant", "delete", tenant)
+        tenants.admin.cli("trash", "restore", tenant)
+        return [topic]
+    owner.cli("topic", "delete", topic)
+    if way == "restore":
+        owner.cli("trash", "restore", topic)
+        return [topic]
+    # A Java producer may have created it already.
+    owner.cli("topic", "create", topic, "--partitions", "1", check=False)
+    aside = f"{topic}-{time.monotonic_ns()}"
+    owner.cli("trash", "restore", topic, "--as" if way == "recreate" else "--rename-existing", aside)
+    return [topic, aside]
+
+
+WAYS = ["restore", "rename-existing", "recreate", "tenant"]
+
+
+@pytest.mark.parametrize("way", [WAYS[0], *(pytest.param(way, marks=pytest.mark.long) for way in WAYS[1:])])
+def test_no_batch_overtakes_one_that_was_rejected_during_a_deletion(tenants, acme, name, way):
     create_topic(acme, name)
-    broker = wait_for_leaders(AdminClient(acme.kafka_config()), name)[0].leader
-    connection = acme.raw_kafka(tenants.cluster.brokers()[broker])
-    assert [send(producer, 0, b"old") for producer in (1, 2, 3)] == [0, 0, 0]
-    acme.cli("topic", "delete", name)
-    acme.cli("trash", "restore", name)
+    raw = RawProducers(tenants, acme, name)
+    assert [raw.send(producer, 0, b"old") for producer in (1, 2)] == [0, 0]
+    interrupt(way, tenants, acme, name)
+    raw.connect()
+    assert raw.retry(3, 0, b"other") == 0
+    # Producer 1 went on counting. Producer 2 started again, so its second batch only seems to be the next.
+    assert [raw.send(1, 2, b"third"), raw.send(2, 1, b"b", later=1)] == [KafkaError.NOT_ENOUGH_REPLICAS] * 2
+    assert [raw.retry(1, 1, b"second"), raw.send(1, 2, b"third")] == [0, 0]
+    assert [raw.send(2, 0, b"a", later=1), raw.send(2, 1, b"b", later=1)] == [0, 0]
+    old = [] if way == "recreate" else [b"old"] * 2
+    assert values(acme, name) == [*old, b"other", b"second", b"third", b"a", b"b"]
+
+
+def test_a_restored_topic_tells_a_retry_from_a_reused_sequence_number(tenants, acme, name):
+    create_topic(acme, name)
+    raw = RawProducers(tenants, acme, name)
+    assert [raw.send(producer, 0, b"old") for producer in (1, 2, 3)] == [0, 0, 0]
+    interrupt("restore", tenants, acme, name)
+    raw.connect()
+    assert [raw.send(1, 0, b"old"), raw.retry(1, 1, b"next")] == [0, 0]
+    assert raw.send(2, 0, b"restarted", later=1) == 0
+    assert raw.send(3, 0, b"new") == KafkaError.UNKNOWN_PRODUCER_ID
+    assert raw.send(3, 1, b"after new") == KafkaError.NOT_ENOUGH_REPLICAS
+    # A client may learn of the deletion late, and start again after it has written to the restored topic.
+    assert raw.send(2, 0, b"restarted twice", later=2) == KafkaError.UNKNOWN_PRODUCER_ID
+    assert [raw.send(1, sequence, b"more") for sequence in range(2, 7)] == [0] * 5
+    assert raw.send(1, 0, b"late", later=2) == KafkaError.UNKNOWN_PRODUCER_ID
+    assert values(acme, name) == [b"old"] * 3 + [b"next", b"restarted"] + [b"more"] * 5
+
+
+def pipeline(config, topic, acknowledged, stop):
+    """Keeps several small batches in flight, and replaces the producer after an error that ends it."""
+    config |= {"enable.idempotence": True, "linger.ms": 0, "batch.num.messages": 2}
+    config |= {
+        "message.timeout.ms": 10_000,
+        "allow.auto.create.topics": False,
+        "reconnect.backoff.max.ms": 200,
+    }
+    numbers, delivered = itertools.count(), []
+
+    def note(error, message):
+        if not error:
+            (delivered if "transactional.id" in config else acknowledged).append(message.value())
+
+    while not stop.is_set():
+        producer = Producer(config)
+        with suppress(KafkaException, SystemError):
+            if "transactional.id" in config:
+                producer.init_transactions(20)
+            while not stop.is_set():
+                delivered.clear()
+                if "transactional.id" in config:
+                    producer.begin_transaction()
+                for number in itertools.islice(numbers, 100):
+                    producer.produce(topic, b"%d" % number, on_delivery=note)
+                    producer.poll(0)
+                    time.sleep(0.002)
+                if "transactional.id" in config:
+                    producer.commit_transaction(20)
+                    acknowledged += delivered
+            producer.flush(20)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("is_transactional", [False, True], ids=["idempotent", "transactional"])
+@pytest.mark.parametrize("client", ["librdkafka", "java"])
+def test_a_pipelining_producer_outlasts_deletions(tenants, acme, java, name, client, is_transactional, way):
+    settings = {"transactional.id": name} if is_transactional else {}
+    acknowledged, stop = [], threading.Event()
+
+    def run_java(command):
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+            threading.Thread(target=lambda: (stop.wait(), process.stdin.close())).start()
+            for line in process.stdout:
+                acknowledged.append(line.strip())
+        assert process.returncode == 0
+
+    topic = create_topic(acme, f"{name}-records")
+    topics = {topic}
+    with ThreadPoolExecutor() as pool:
+        if client == "java":
+            command = java.command("PipeliningProducer", acme.java_properties(settings), name)
+            running = pool.submit(run_java, command)
+        else:
+            running = pool.submit(pipeline, acme.kafka_config(settings), topic, acknowledged, stop)
+        try:
+            wait_until(lambda: acknowledged, "the producer to start", 180)
+            for _ in range(4):
+                await_more(acknowledged)
+                topics.update(interrupt(way, tenants, acme, topic))
+            await_more(acknowledged)
+        finally:
+            stop.set()
+            running.result()
     tenants.sync()
-    assert [send(1, 0, b"old"), send(1, 1, b"next"), send(2, 0, b"restarted", started + 1)] == [0, 0, 0]
-    assert send(3, 0, b"new") == KafkaError.UNKNOWN_PRODUCER_ID
-    assert values(acme, name) == [b"old"] * 3 + [b"next", b"restarted"]
+    assert_stored_once([value for each in topics for value in values(acme, each)], acknowledged)
 
 
 def was_purged(cluster, item, reason):
@@ -262,13 +392,28 @@ def was_purged(cluster, item, reason):
 def test_a_storage_quota_purges_the_oldest_item(tenants):
     owner = tenants.create_tenant("bounded")
     tenants.admin.cli("quota", "set", "--tenant", "bounded", "storage=5MiB")
-    for topic in ("old", "new", "live"):
+    for topic in ("old", "second", "third", "latest", "live"):
         produce(owner, create_topic(owner, topic), [os.urandom(500_000) for _ in range(4)])
         if topic != "live":
             owner.cli("topic", "delete", topic)
     wait_until(lambda: was_purged(tenants.cluster, "bounded/old", "storage quota"), "the purge")
     produce(owner, "live", [b"more"])
-    assert set(trash(owner)) == {"new"}
+    assert set(trash(owner)) == {"second", "third", "latest"}
+
+
+@pytest.mark.long
+def test_a_full_disk_spares_an_item_that_would_not_help(make_cluster):
+    cluster = make_cluster(3)
+    produce(cluster, create_topic(cluster, "tiny"), [b"record"])
+    cluster.cli("topic", "delete", "tiny")
+    # After a restart the node is a follower, so its shortage must reach the leader.
+    full = cluster.nodes[0]
+    full.stop()
+    full.flags += ["--disk-reserve-bytes", str(shutil.disk_usage(cluster.folder).free + (1 << 30))]
+    full.start()
+    wait_until(lambda: full.metric("martlet_disk_pressure") == 1, "the disk pressure")
+    time.sleep(12)
+    assert set(trash(cluster)) == {"tiny"}
 
 
 @pytest.mark.long
