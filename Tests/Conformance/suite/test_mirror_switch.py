@@ -10,6 +10,9 @@ import pytest
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import (
     AdminClient,
+    AlterConfigOpType,
+    ConfigEntry,
+    ConfigResource,
     ScramCredentialInfo,
     ScramMechanism,
     UserScramCredentialUpsertion,
@@ -56,7 +59,10 @@ def metrics(port):
 def test_a_planned_promotion_refuses_on_each_difference(operator, east, west, both):
     # Only an import can store a limit as large as Kafka's.
     topic = create_topic(east, "plan-a", config={"max.message.bytes": str(50 << 20), "import.source": "a"})
-    east.cli("topic", "unset", topic, "import.source", "--yes")
+    entry = ConfigEntry("import.source", None, incremental_operation=AlterConfigOpType.DELETE)
+    admin = AdminClient(east.kafka_config())
+    resource = ConfigResource("topic", topic, incremental_configs=[entry])
+    admin.incremental_alter_configs([resource])[resource].result(60)
     produce(east, topic, [b"x"] * 5)
     commit(east, "billing", topic, 5)
     selection, port = (*both, "--topics", "plan-*"), free_port()
