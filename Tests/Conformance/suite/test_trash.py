@@ -25,7 +25,7 @@ from harness.kafka import wait_for_leaders
 from harness.mistakes import Shell
 from harness.raw_produce import batch_frame, produce_once
 from harness.runbook import section, steps
-from harness.share import configure, drain
+from harness.share import configure, describe, drain, share_consumer, take
 from harness.tiering import TIERED, local_start
 
 RUNBOOK = (ROOT / "docs/operations/deleted.md").read_text()
@@ -463,6 +463,22 @@ def test_a_deleted_topic_does_not_block_the_removal_of_a_dead_node(make_cluster)
     cluster.cli("topic", "delete", "single")
     cluster.cli("cluster", "remove", "n3", "--yes")
     assert not trash(cluster)
+
+
+@pytest.mark.long
+def test_a_queue_keeps_a_topic_that_is_deleted_under_a_member(tenants, acme, name):
+    create_topic(acme, name)
+    produce(acme, name, [b"done"])
+    with closing(share_consumer(acme, name, name)) as member:
+        assert take(member, 1) == [(b"done", 1)]
+        acme.cli("topic", "delete", name)
+        # Longer than the heartbeat interval.
+        time.sleep(7)
+    acme.cli("trash", "restore", name)
+    tenants.sync()
+    produce(acme, name, [b"next"])
+    assert [partition["lag"] for partition in describe(acme, name)["partitions"]] == [1]
+    assert drain(acme, name, name, 1) == [(b"next", 1)]
 
 
 @pytest.mark.long
