@@ -195,7 +195,7 @@ def test_a_node_keeps_no_typed_secret(site, tmp_path):
             assert done.returncode != 0, done
             shown[f"{account}: {command}"] = done.stdout + done.stderr
         assert AdminAPI.of(account).status("POST", "users", {"name": login, "password": "x"}) in (400, 403)
-    for command in ("cluster secure --yes", "tenant update default"):
+    for command in ("cluster secure --yes", "tenant update default", "tenant create typed"):
         done = root.cli(*command.split(), "--admin", "root", "--admin", f"nobody:{SECRET}", check=False)
         assert "without a password" in done.stderr, done
         shown[command] = done.stdout + done.stderr

@@ -118,7 +118,7 @@ extension OperationContext {
             // Names from OIDC and certificates may contain colons too, but do not start with a user's name.
             let admin = try user(name, of: tenant)
             let login = String(admin.prefix { $0 != ":" })
-            guard login != admin, image.users[tenant.qualify(login)] != nil,
+            guard login != admin, (image.users[tenant.qualify(login)] ?? image.users[login]) != nil,
                 image.users[tenant.qualify(admin)] == nil, !tenant.admins.contains(admin),
                 !authority.identity.has(.restore)
             else { return admin }

@@ -12,7 +12,7 @@ struct EnvironmentSource {
         unrelated: [
             "PASSWORD", "PASSWORD_FILE", "USER", "ENDPOINTS", "CONTEXT", "CONTEXTS", "MODULES",
             "VERSION", "USE_PROXY", "SOURCE_PASSWORD", "TARGET_PASSWORD", "HTTP_ENDPOINTS",
-            "TOKEN", "ALLOCATOR", "OPERATOR", "PROGRAMS", "PROVIDER",
+            "TOKEN", "ALLOCATOR", "OPERATOR", "PROGRAMS", "PROVIDER", "CA_FILE",
         ]
     )
     static let etcd = EnvironmentSource(
