@@ -268,10 +268,9 @@ def interrupt(way, tenants, owner, topic):
         tenants.admin.cli("trash", "restore", tenant)
         return [topic]
     owner.cli("topic", "delete", topic)
-    if way == "restore":
-        owner.cli("trash", "restore", topic)
+    # A Java producer may create the topic again at any moment.
+    if way == "restore" and "another topic" not in owner.cli("trash", "restore", topic, check=False).stderr:
         return [topic]
-    # A Java producer may have created it already.
     owner.cli("topic", "create", topic, "--partitions", "1", check=False)
     aside = f"{topic}-{time.monotonic_ns()}"
     owner.cli("trash", "restore", topic, "--as" if way == "recreate" else "--rename-existing", aside)
