@@ -82,7 +82,6 @@ final class ShardHost: Sendable {
         DecompressionGate.shared.allowConcurrent(bytesMax: configuration.memory.batchBytes)
         group = MultiThreadedEventLoopGroup(numberOfThreads: storage.count, metricsDelegate: watch)
         let shards = group.makeIterator().enumerated().map { ShardLoop(ShardID($0), on: $1) }
-        let tiering = health.observing(tiering)
         (self.shards, exporter) = (shards, tracing?.exporter)
         let settings = configuration.runtimeSettings(verifying: tokens, tracing?.shared, log: log)
         let (backupMetrics, serviceMetrics) = (BackupMetrics(), ServiceMetrics())
@@ -98,7 +97,7 @@ final class ShardHost: Sendable {
             configuration.fronts(
                 diagnostics,
                 meter,
-                tiering: tiering,
+                tiering: health.observing(tiering),
                 schemas: schemaIDs,
                 shardCount: shards.count,
                 log: log

@@ -48,7 +48,7 @@ import Testing
     }
 
     @Test func anUnknownEtcdVariableIsAWarningAsInEtcd() throws {
-        let warnings = try node("--name a", environment: ["ETCD_DATADIR": "d"]).warnings
+        let warnings = try node("", environment: ["ETCD_NAME": "a", "ETCD_DATADIR": "d"]).warnings
         #expect(
             warnings.map(\.message) == ["unknown variable is ignored; did you mean ETCD_DATA_DIR?"]
         )

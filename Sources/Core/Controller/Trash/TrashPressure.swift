@@ -108,10 +108,10 @@ public struct TrashPressure {
         }
         let useful = items.filter { !spared.contains($0.id) }
         let parts = useful.filter { $0.deletion.kind != .tenant }
-        let lists = Dictionary(grouping: parts.isEmpty ? useful : parts) {
+        let byPayer = Dictionary(grouping: parts.isEmpty ? useful : parts) {
             image.payer(of: $0.ownedName)
         }
-        .sorted { $0.key < $1.key }.map(\.value)
+        let lists = byPayer.keys.sorted().compactMap { byPayer[$0] }
         let sizes = lists.map { bytes(of: $0, counting: isHeld) }
         guard let largest = sizes.max().flatMap(sizes.firstIndex) else { return [] }
         return round(of: lists[largest], counting: isHeld)

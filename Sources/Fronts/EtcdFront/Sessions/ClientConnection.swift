@@ -19,7 +19,6 @@ final class ClientConnection: FlushableSession {
 
     private let front: EtcdFront
     private let context: ShardContext
-    private let dispatcher: CallDispatcher
     private let registry: ConnectionRegistry
     private var transport: (any CallTransport)?
     private var entries = SlotTable<SessionCall>()
@@ -63,7 +62,6 @@ final class ClientConnection: FlushableSession {
         messageBytesMax = front.context.settings.limits.messageBytes(of: request)
         self.front = front
         context = front.context
-        dispatcher = front.dispatcher
         registry = front.connections
         charges = ConnectionCharges(front.connections, front.context)
         tracer = ConnectionTracer(context.tracer)
@@ -274,7 +272,7 @@ extension ClientConnection {
     func becameWritable(_ call: SlotID) {
         countQueuedBytes()
         switch entries[call]?.route {
-        case .local(let local): dispatcher.resume(local)
+        case .local(let local): front.dispatcher.resume(local)
         case .remote: sendCredit(call)
         case .resolving, nil: return
         }
@@ -380,7 +378,7 @@ extension ClientConnection {
                 to: target
             )
         }
-        if let local = dispatcher.open(head, metadata, from: .local(self, call)) {
+        if let local = front.dispatcher.open(head, metadata, from: .local(self, call)) {
             entries[call]?.route = .local(local)
         }
     }
@@ -390,7 +388,7 @@ extension ClientConnection {
             entries[call]?.write = context.quotas.writeWindows.begin(for: tenant)
         }
         switch route {
-        case .local(let local): dispatcher.receive(local, inPlace: message)
+        case .local(let local): front.dispatcher.receive(local, inPlace: message)
         case .remote(let shard): post(.message(ByteSlice(copying: message)), call, to: shard)
         case .resolving:
             var held = heldRequests.remove(call) ?? []
@@ -407,7 +405,7 @@ extension ClientConnection {
 
     private func forwardHalfClose(of call: SlotID, _ route: Route) {
         switch route {
-        case .local(let local): dispatcher.halfClose(local)
+        case .local(let local): front.dispatcher.halfClose(local)
         case .remote(let shard): post(.halfClose, call, to: shard)
         case .resolving: return
         }
@@ -466,7 +464,7 @@ extension ClientConnection {
 
     private func cancelExecution(of call: SlotID, _ route: Route) {
         switch route {
-        case .local(let local): dispatcher.calls.cancel(local)
+        case .local(let local): front.dispatcher.calls.cancel(local)
         case .remote(let shard): post(.cancel, call, to: shard)
         case .resolving: return
         }

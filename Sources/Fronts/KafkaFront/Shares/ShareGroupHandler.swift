@@ -81,14 +81,14 @@ struct ShareGroupHandler: CoordinatorHandler {
         let live = coordinators.catalog(of: tenant)
         guard let record, shard.hasSafeQueues else { return live }
         let names = beat.subscription ?? record.member(beat.member)?.subscription ?? []
-        let topics = Set(names).sorted().compactMap { name -> CatalogTopic? in
+        let liveOrTrashed = Set(names).sorted().compactMap { name -> CatalogTopic? in
             if let topic = live.topic(name) { return topic }
             guard let id = record.topic(name)?.id,
                 shard.metadata?.topic(TopicID(catalogID: id))?.isDeleted == true
             else { return nil }
             return CatalogTopic(name: name, id: id, partitionCount: 0)
         }
-        return TopicCatalog(version: live.version, topics)
+        return TopicCatalog(version: live.version, liveOrTrashed)
     }
 
     func describeGroups(_ request: ShareGroupDescribeRequest, _ call: Call) {

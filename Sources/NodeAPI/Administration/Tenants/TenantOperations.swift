@@ -119,7 +119,7 @@ extension OperationContext {
             let admin = try user(name, of: tenant)
             let login = String(admin.prefix { $0 != ":" })
             guard login != admin, (image.users[tenant.qualify(login)] ?? image.users[login]) != nil,
-                image.users[tenant.qualify(admin)] == nil, !tenant.admins.contains(admin),
+                image.users[tenant.qualify(admin)] == nil, !tenant.isAdmin(admin),
                 !authority.identity.has(.restore)
             else { return admin }
             throw OperationError(.invalid, "name the admin '\(login)' without a password")
