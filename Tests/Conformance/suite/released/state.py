@@ -96,7 +96,9 @@ def _write_users(cluster, prefix):
     cluster.etcdctl("user", "grant-role", prefix, prefix)
     for user in (prefix, f"{prefix}-deleted"):
         cluster.cli("user", "create", user, "--iterations", "4096", input=PASSWORD + "\n")
-    cluster.cli("user", "delete", f"{prefix}-deleted")
+    done = cluster.cli("user", "delete", f"{prefix}-deleted", check=False)
+    # An upgraded node refuses until the upgrade is finalized.
+    assert done.returncode == 0 or "needs feature level 16" in done.stderr, done
 
 
 def _write_keyspaces(cluster, prefix):

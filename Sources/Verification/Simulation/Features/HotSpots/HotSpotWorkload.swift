@@ -166,6 +166,8 @@ extension SimulationOptions {
         features = [HotSpotWorkload.self]
         let allowed: [FaultClass] = [.kill, .powerLoss, .pause, .partitions, .transfers]
         faults.removeAll { !scenario.needsMoves || !allowed.contains($0) }
+        // A sync may take a thousand times this long. One that lasts for intervals makes a load uneven.
+        if !scenario.needsMoves { diskLatency = min(diskLatency, 200_000) }
         (network, shard, shardsMax) = (.calm, ShardSettings(), 2)
         (leavesSomeBroken, clockDrift, journalFileBytes) = (false, 0, 1 << 20)
     }
