@@ -69,7 +69,7 @@ extension DeleteUserRequest: AdminOperation {
             throw OperationError(
                 .notFound,
                 "no user \(name.clipped); see martlet user list. To end access that comes only from a "
-                    + "token's groups or from rules for *, add a deny rule: martlet acl add --deny"
+                    + "token's groups or from rules for *, add a deny rule"
             )
         }
         return Plan(record, "user \(name)") { _, _ in }
