@@ -174,14 +174,19 @@ def issue(site, login, folder):
 
 def logins(site, account, certificate):
     """Every use of every kind of login, after checking that each is served."""
-    kinds = {
-        "password": by_password(site, account),
-        "certificate": by_certificate(site, certificate),
-        "token": by_token(site, account.login),
-    }
-    uses = {(kind, name): use for kind, each in kinds.items() for name, use in each.items()}
-    assert uses.keys() - served(uses) == set()
-    return uses
+
+    def log_in_everywhere():
+        kinds = {
+            "password": by_password(site, account),
+            "certificate": by_certificate(site, certificate),
+            "token": by_token(site, account.login),
+        }
+        uses = {(kind, name): use for kind, each in kinds.items() for name, use in each.items()}
+        assert uses.keys() - served(uses) == set()
+        return uses
+
+    # The failed logins of an earlier user of this name are throttled for a moment.
+    return wait_until(log_in_everywhere, "the logins", interval=2, ignore=Exception)
 
 
 def served(uses):

@@ -24,12 +24,15 @@ with socket.create_connection((sys.argv[1], 6379), 30) as connection:
     print(connection.makefile().read())
 """
 DISCOVER = """
-import grpc, sys
+import grpc, sys, time
 kind = b"type.googleapis.com/envoy.config.cluster.v3.Cluster"
 request = bytes([0x12, 3, 0x0A, 1, ord("n"), 0x22, len(kind)]) + kind  # A node's ID and a type.
 method = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources"
+def requests():  # The stream stays open, as Envoy's does.
+    yield request
+    time.sleep(30)
 try:
-    list(grpc.insecure_channel(sys.argv[1]).stream_stream(method)(iter([request]), timeout=30))
+    next(grpc.insecure_channel(sys.argv[1]).stream_stream(method)(requests(), timeout=30))
     print("succeeded")
 except grpc.RpcError as error:
     print(error.details())
