@@ -1,4 +1,4 @@
-/// The settings whose absence weakens a node, so that an empty or misspelled one must stop it.
+/// The settings whose absence weakens a node, so that an empty one must stop it.
 ///
 /// An empty value is usually a variable that a script or template did not set.
 enum SecuritySettings {

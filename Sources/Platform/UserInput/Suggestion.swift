@@ -11,7 +11,7 @@ public enum Suggestion {
     }
 
     /// Levenshtein distance.
-    public static func distance(_ left: String, _ right: String) -> Int {
+    private static func distance(_ left: String, _ right: String) -> Int {
         let right = Array(right)
         var row = Array(0...right.count)
         for (line, letter) in left.enumerated() {

@@ -21,7 +21,7 @@ struct DeletedUsers {
             if revocation.isDeletion { saved.apply(.revoked(revocation)) }
         }
         let records = [tenant.name, formerName].compactMap(\.self).compactMap {
-            tenancy[name: $0] ?? tenancy.deletedOwner(of: "\($0)/name")
+            tenancy[name: $0] ?? tenancy.deleted[key: $0]?.record
         }
         var found: Set<String> = []
         func isDeleted(_ user: String) -> Bool {

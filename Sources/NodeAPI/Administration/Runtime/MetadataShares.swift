@@ -1,3 +1,4 @@
+internal import MartletKafkaWire
 internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
@@ -43,7 +44,7 @@ final class MetadataShares {
                 return true
             } catch {
                 // A request that only has to wait is no reason to purge anything.
-                return OperationError(thrown: error).message == OperationError.throttled.message
+                return OperationError(thrown: error).kafka.code == .throttlingQuotaExceeded
             }
         }
         if !items.isEmpty { (image, usages) = (room.image.purging(items[...]), [:]) }
