@@ -96,9 +96,9 @@ public final class DataDirectory: Sendable {
         _ path: String,
         keys: DirectoryKeys?
     ) throws(DataDirectoryError) -> DataDirectory {
-        let file = "\(path)/node.json"
-        guard let text = try read(file, in: path) else { throw .identityMissing(file) }
-        let identity = try parse(text, of: file, in: path)
+        guard let identity = try identity(in: path) else {
+            throw .identityMissing("\(path)/node.json")
+        }
         try DirectoryKeys.check(keys, against: identity.dataKey, in: path)
         let lock = try take("\(path)/lock", in: path)
         for shard in try shards(in: path) { try checkAccess(to: "\(path)/\(shard)", in: path) }
@@ -214,9 +214,7 @@ public final class DataDirectory: Sendable {
     /// What the directory records of its node's membership; nil if no node has used it.
     public static func membership(in path: String) throws(DataDirectoryError) -> RecordedMembership?
     {
-        let file = "\(path)/node.json"
-        guard let text = try read(file, in: path) else { return nil }
-        guard let identity = NodeIdentity(text) else { throw .malformed(file) }
+        guard let identity = try identity(in: path) else { return nil }
         return RecordedMembership(
             cluster: identity.cluster,
             node: identity.node,
@@ -341,8 +339,7 @@ public final class DataDirectory: Sendable {
         var identity = NodeIdentity(cluster: cluster(nil), node: node, name: name, boots: 1)
         identity.peers = peers
         identity.kafkaAuth = kafkaAuth
-        if let text = try read(file, in: path) {
-            let found = try parse(text, of: file, in: path)
+        if let found = try Self.identity(in: path) {
             guard found.cluster == cluster(found.origin) else { throw .otherCluster(path) }
             guard found.node == node else { throw .otherNode(path, name: found.name) }
             if let reason = found.refusal, !forcesNewCluster || found.forcedStage == .finished {
@@ -372,11 +369,10 @@ public final class DataDirectory: Sendable {
         return identity
     }
 
-    private static func parse(
-        _ text: String,
-        of file: String,
-        in path: String
-    ) throws(DataDirectoryError) -> NodeIdentity {
+    /// Reads `node.json`; nil if no node has used the directory.
+    static func identity(in path: String) throws(DataDirectoryError) -> NodeIdentity? {
+        let file = "\(path)/node.json"
+        guard let text = try read(file, in: path) else { return nil }
         guard let found = NodeIdentity(text) else { throw .malformed(file) }
         guard found.format <= NodeIdentity.formatNewest else {
             throw .newerFormat(path, found: found.format, supported: NodeIdentity.formatNewest)

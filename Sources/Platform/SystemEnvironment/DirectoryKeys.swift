@@ -22,12 +22,7 @@ public struct DirectoryKeys: Sendable {
     ///
     /// A used directory that is not encrypted is an error.
     public static func recordedKey(in path: String) throws(DataDirectoryError) -> String? {
-        let file = "\(path)/node.json"
-        guard let text = try DataDirectory.read(file, in: path) else { return nil }
-        guard let identity = NodeIdentity(text) else { throw .malformed(file) }
-        guard identity.format <= NodeIdentity.formatNewest else {
-            throw .newerFormat(path, found: identity.format, supported: NodeIdentity.formatNewest)
-        }
+        guard let identity = try DataDirectory.identity(in: path) else { return nil }
         guard let key = identity.dataKey else { throw .notEncrypted(path) }
         return key
     }

@@ -4,8 +4,8 @@ internal import MartletModel
 
 /// What `node.json` says: a flat object of strings and whole numbers, and nothing else.
 struct NodeIdentity: Equatable {
-    /// The format that the file was read in; it is written in the oldest one that can express it.
-    private(set) var format: UInt64 = 1
+    /// Above `formatNewest` if a newer version wrote the file.
+    private(set) var format = formatNewest
     var cluster: ClusterID
     var node: NodeID
     var name: String
@@ -42,7 +42,7 @@ struct NodeIdentity: Equatable {
     /// a start after all of them have restarted.
     var refusal: String?
 
-    /// Which directory it is; unknown in one that was last used before directories were numbered.
+    /// Which directory it is; unknown until its first start.
     var incarnation = Incarnation.unknown
 
     /// Whether the directory has been subject to ADR 87 since its creation; older versions drop the field.
@@ -60,9 +60,7 @@ struct NodeIdentity: Equatable {
     /// The ID of the newest data key that the node may have written with; nil if it is not encrypted.
     var dataKey: String?
 
-    /// The format of the whole data directory; 2 has several shards and 3 is encrypted.
-    ///
-    /// Format 4 has several shards that share the coordinators, and may be encrypted.
+    /// The format of the whole data directory.
     static let formatNewest: UInt64 = 4
 
     init(cluster: ClusterID, node: NodeID, name: String, boots: UInt64) {
@@ -82,16 +80,15 @@ struct NodeIdentity: Equatable {
 
     /// The contents of the file.
     var text: String {
-        let hasOneShard = shards.shardCount == 1
         let file = IdentityFile(
-            format: shards.spreadsCoordinators ? 4 : dataKey != nil ? 3 : hasOneShard ? 1 : 2,
+            format: shards.spreadsCoordinators ? Self.formatNewest : dataKey == nil ? 2 : 3,
             cluster: String(cluster.number, radix: 16),
             node: String(node.number, radix: 16),
             name: name,
             boots: boots,
             incarnation: String(incarnation.number, radix: 16),
             guarded: isGuarded ? 1 : nil,
-            shards: hasOneShard ? nil : shards.text,
+            shards: shards.text,
             origin: origin,
             members: members,
             peers: peers,
@@ -115,12 +112,10 @@ struct NodeIdentity: Equatable {
 
     /// Parses the contents of the file; returns nil if they are invalid or lack a required field.
     init?(_ text: String) {
-        var decoder = BoundedDecoder()
-        // The first release wrote control characters in strings as they were, which JSON does not allow.
-        decoder.options.allowsControlCharacters = true
-        guard let file = try? decoder.decode(IdentityFile.self, from: text.utf8),
+        guard let file = IdentityFile.migrated(from: text),
             let cluster = UInt64(file.cluster, radix: 16), let node = UInt64(file.node, radix: 16),
-            file.boots < Limits.bootsMax
+            let incarnation = UInt64(file.incarnation, radix: 16),
+            let layout = file.shards.flatMap(ShardLayout.init), file.boots < Limits.bootsMax
         else { return nil }
         self.init(
             cluster: ClusterID(cluster),
@@ -129,6 +124,10 @@ struct NodeIdentity: Equatable {
             boots: file.boots
         )
         format = file.format
+        self.incarnation = Incarnation(incarnation)
+        shards = layout
+        shards.spreadsCoordinators = format >= Self.formatNewest
+        dataKey = file.dataKey
         isGuarded = file.guarded != nil
         origin = file.origin
         members = file.members
@@ -146,30 +145,17 @@ struct NodeIdentity: Equatable {
             guard let number = UInt64(text, radix: 16) else { return nil }
             formerClusters.append(ClusterID(number))
         }
-        if format == 3, file.dataKey == nil { return nil }
-        if format >= 3 { dataKey = file.dataKey }
-        if format == 2 || format == 4 || format == 3 && file.shards != nil {
-            guard let layout = file.shards.flatMap(ShardLayout.init) else { return nil }
-            shards = layout
-            shards.spreadsCoordinators = format == 4
-        }
-        if let text = file.incarnation {
-            guard let number = UInt64(text, radix: 16) else { return nil }
-            incarnation = Incarnation(number)
-        }
     }
 }
 
 /// The fields of `node.json`.
-///
-/// Older versions read only strings and unsigned integers, so no other type may be added.
 private struct IdentityFile: Codable {
     var format: UInt64
     var cluster: String
     var node: String
     var name: String
     var boots: UInt64
-    var incarnation: String?
+    var incarnation: String
     var guarded: UInt64?
     var shards: String?
     var origin: String?
@@ -183,4 +169,21 @@ private struct IdentityFile: Codable {
     var forced: ForcedStage?
     var merged: String?
     var dataKey: String?
+
+    /// Reads the file of any release, and converts it to the newest format; the next start stores that.
+    ///
+    /// Formats 2 and 3 remain if there are several shards, because the coordinators' data is in the
+    /// journal of the first. They differ in that 3 is encrypted.
+    static func migrated(from text: String) -> IdentityFile? {
+        var decoder = BoundedDecoder()
+        // The first release wrote control characters in strings as they were, which JSON does not allow.
+        decoder.options.allowsControlCharacters = true
+        guard var file = try? decoder.decode(IdentityFile.self, from: text.utf8) else { return nil }
+        switch (file.format, file.shards, file.dataKey) {
+        case (1, nil, nil), (3, nil, .some): (file.format, file.shards) = (4, "0:1")
+        case (2, .some, nil), (3, .some, .some), (4..., _, _): break
+        default: return nil
+        }
+        return file
+    }
 }

@@ -17,13 +17,12 @@ public struct ShardLayout: Sendable, Equatable {
     public private(set) var ranges: [Range]
 
     /// Whether the ranges apply to the coordinators too; if not, those are stored on the home shard.
-    public internal(set) var spreadsCoordinators = false
+    public internal(set) var spreadsCoordinators = true
 
     /// The layout of a new directory.
     public init(shardCount: Int) {
         precondition((1...Self.shardCountMax).contains(shardCount), "invalid shard count")
         ranges = [Range(firstGroup: GroupID(0), shardCount: shardCount)]
-        spreadsCoordinators = shardCount > 1
     }
 
     public var shardCount: Int { ranges[ranges.count - 1].shardCount }

@@ -24,13 +24,12 @@ import Testing
         )
     }
 
-    @Test func oneShardKeepsTheReleasedFormat() throws {
+    @Test func aUsedDirectoryKeepsItsOneShard() throws {
         _ = try open(.exactly(1))
         #expect(try open(.automatic(4)).shards.shardCount == 1)
-        #expect(try identity.contains("\"format\" : 1,") && !identity.contains("shards"))
     }
 
-    @Test func severalShardsNeedTheNewFormatAndCannotBecomeFewer() throws {
+    @Test func shardsCannotBecomeFewer() throws {
         _ = try open(.automatic(3))
         #expect(
             try identity.contains("\"format\" : 4,") && identity.contains("\"shards\" : \"0:3\"")

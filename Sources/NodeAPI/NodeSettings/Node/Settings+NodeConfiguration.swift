@@ -158,10 +158,6 @@ extension Settings {
             node.concurrentStreamsMax = try value.integer(in: 0...Int(UInt32.max), example: 1_000)
         }
         node.shardCount = try self[.shards]?.integer(in: SettingLimits.shards, example: 4)
-        if node.holdsFeatureLevel, node.shardCount ?? 1 > 1 {
-            let message = "no shards are added while --hold-feature-level is set"
-            node.warnings.append(SettingWarning(setting: Setting.shards.name, message: message))
-        }
         node.diskReserveBytes =
             try self[.diskReserve]?.bytes(in: SettingLimits.diskReserveBytes, example: "1GiB")
         if let value = self[.eraseAfter] {

@@ -33,8 +33,6 @@ struct ShardCapacity {
 extension NodeConfiguration {
     /// The shards to ask the data directory for; the process's `nodeCount` nodes share its resources.
     func shardRequest(nodeCount: Int) throws(CLIError) -> ShardRequest {
-        // More shards are a newer format, which an older version could not open after a rollback.
-        if holdsFeatureLevel { return .automatic(1) }
         if let shardCount { return .exactly(shardCount) }
         let (limits, diskBytes) = (try ResourceLimits.ofThisProcess(), try fileSystemBytes())
         let capacity = ShardCapacity(
