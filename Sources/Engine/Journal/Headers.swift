@@ -10,19 +10,9 @@ struct FileHeader {
     /// The size in bytes at creation; a smaller file has been truncated.
     var size: Int
 
-    /// The record format: version 2 added truncations and damage statuses, and version 3 added links.
-    var format: UInt32
-
     static let byteCount = 64
     static let format: UInt32 = 3
     private static let magic = [UInt8]("MRTLJRNL".utf8)
-
-    init(number: UInt64, salt: UInt64, size: Int, format: UInt32 = Self.format) {
-        self.number = number
-        self.salt = salt
-        self.size = size
-        self.format = format
-    }
 
     /// The initial value of every batch checksum in this file.
     ///
@@ -40,7 +30,7 @@ struct FileHeader {
     var encoded: ByteSlice {
         var writer = ByteWriter(capacity: Self.byteCount)
         for byte in Self.magic { writer.byte(byte) }
-        writer.integer(format)
+        writer.integer(Self.format)
         writer.integer(UInt32(0))
         writer.integer(number)
         writer.integer(salt)
@@ -77,9 +67,8 @@ struct FileHeader {
             let checksum = try reader.integer(UInt32.self)
             guard checksum == CRC32C.of(bytes[0..<40]) else { return .none }
             guard format <= Self.format else { return .newer(format) }
-            return .header(
-                FileHeader(number: number, salt: salt, size: Int(clamping: size), format: format)
-            )
+            guard format == Self.format else { return .none }
+            return .header(FileHeader(number: number, salt: salt, size: Int(clamping: size)))
         } catch {
             return .none
         }

@@ -71,7 +71,7 @@ extension Journal {
             if group.isDropped { lastBatches.markDropped(group.group) }
             if group.isDamaged { damagedGroups.insert(group.group) }
         }
-        if !damages.isEmpty || files.last?.header.format != FileHeader.format { leaveLastFile() }
+        if !damages.isEmpty { leaveLastFile() }
         if files.isEmpty {
             files.append(try makeNextFile(size: min(settings.fileBytes, Limits.firstFileBytes)))
         }
@@ -90,7 +90,7 @@ extension Journal {
     /// Forces the next batch into a new file.
     ///
     /// A damaged file may contain later batches, and can be released only once a new file lists the
-    /// damaged groups. A file in an older format must not receive newer record types.
+    /// damaged groups.
     private func leaveLastFile() {
         guard let fileIndex = files.indices.last else { return }
         files[fileIndex].position = max(files[fileIndex].position, files[fileIndex].size)

@@ -87,11 +87,7 @@ struct RecoveredGroups {
             }
             resume(link)
         }
-        // Older formats have no links, so they cannot prove that a group was unaffected.
-        for group in batch.groups where batch.links.isEmpty { interrupted[group] = nil }
-        for group in batch.links.isEmpty ? batch.groups : batch.links.map(\.group) {
-            lastBatches[group] = number
-        }
+        for link in batch.links { lastBatches[link.group] = number }
         for id in batch.states.map(\.group)
         where startsFile && mayLackGroups && successors[id] == nil {
             if groups[id]?.isSuspended ?? true { successors[id] = ScannedGroup(group: id) }

@@ -8,7 +8,6 @@ struct SnapshotHead {
     var term: Term
     var metadata: ByteSlice
 
-    /// The current version; in format 1 a file holds only one snapshot.
     static let format: UInt32 = 2
     private static let magic = [UInt8]("MRTLSNAP".utf8)
 

@@ -277,7 +277,7 @@ extension FuzzTarget {
         }
         let bytes = ByteSlice.joined(encoded.slices.map(\.bytes))
         run.expect(bytes.count == encoded.byteCount, "\(encoded.byteCount) bytes promised")
-        // Whoever writes a batch links each of its groups once; what was read may be older.
+        // Whoever writes a batch links each of its groups once; the input need not.
         let links = RecordCodec.linkBytes * (encoded.groups.count - batch.links.count)
         run.expect(bytes.count == input.count + links, "a batch in two lengths")
         var linked = batch

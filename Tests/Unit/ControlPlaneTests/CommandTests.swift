@@ -178,10 +178,9 @@ import Testing
     func aControlRecordReadsBackAsWritten(record: ClusterRecord) throws {
         let bytes = ControlRecordCodec.encode(record)
         #expect(try ControlRecordCodec.decode(ControlRecordCodec.kind(of: record), bytes) == record)
-        // Earlier versions' records of nodes end before the life of the disk, the address for Kafka's
-        // clients, the level, the rack, or the Kafka listeners.
+        // The first release's registrations end after the rack.
         var whole: [Int] = []
-        if case .nodeRegistered = record { whole = [16, 7, 6, 5, 4].map { bytes.count - $0 } }
+        if case .nodeRegistered = record { whole = [bytes.count - 4] }
         for length in 0..<bytes.count where !whole.contains(length) {
             #expect(throws: DecodeError.self) {
                 try ControlRecordCodec.decode(
@@ -299,7 +298,7 @@ import Testing
             #expect(cut.topics.map(\.settings) == image.topics.map(\.settings))
             earlier += 1
         }
-        // Versions of before levels, users, moves, racks, former members' levels and group settings end so.
-        #expect(earlier == 6)
+        // The first release's images end after the throttles.
+        #expect(earlier == 1)
     }
 }

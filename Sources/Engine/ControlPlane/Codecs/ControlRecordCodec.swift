@@ -134,7 +134,6 @@ enum ControlRecordCodec {
         var reader = ByteReader(body)
         switch kind {
         case .registerNode: return .nodeRegistered(try registration(from: &reader))
-        // Records of before groups were given at apply have one behind the name: the default's.
         case .createKeyspace: return .keyspaceCreated(try reader.lengthPrefixed().text)
         case .dropKeyspace: return .keyspaceDropped(try reader.lengthPrefixed().text)
         case .foundMembers: return .membersFounded(try members(from: &reader))
@@ -242,26 +241,14 @@ enum ControlRecordCodec {
         guard Set(keyspaces.map(\.group)).count == keyspaces.count else {
             throw .malformed("two keyspaces share a group")
         }
-        // Images of before members could change end here.
-        guard !reader.isAtEnd else { return MetadataImage(nodes: nodes, keyspaces: keyspaces) }
         let members = try members(from: &reader)
         var removed: [FormerMember] = []
         for _ in 0..<(try count(from: &reader, limit: Controller.removedMembersMax)) {
             removed.append(FormerMember(id: NodeID(try reader.integer()), level: .first))
         }
-        var lastGroup = GroupID.lastReserved
-        // Images of before keyspaces could be created end here.
-        if !reader.isAtEnd {
-            lastGroup = GroupID(try reader.integer())
-            for index in keyspaces.indices {
-                keyspaces[index].founders = try founders(from: &reader)
-            }
-        }
-        // And those of before disks were known.
-        if !reader.isAtEnd {
-            for index in nodes.indices { nodes[index].watermark = try watermark(from: &reader) }
-        }
-        // And those of before topics here.
+        let lastGroup = GroupID(try reader.integer())
+        for index in keyspaces.indices { keyspaces[index].founders = try founders(from: &reader) }
+        for index in nodes.indices { nodes[index].watermark = try watermark(from: &reader) }
         var image = MetadataImage(
             nodes: nodes,
             keyspaces: keyspaces,
@@ -269,23 +256,15 @@ enum ControlRecordCodec {
             removed: removed,
             lastGroup: lastGroup
         )
-        if !reader.isAtEnd { try decodeTopics(of: &image, from: &reader) }
-        // And those of before levels.
-        guard !reader.isAtEnd else { return image }
+        try decodeTopics(of: &image, from: &reader)
         image = try image.withNodes { (node) throws(DecodeError) in
             node.level = FeatureLevel(try reader.byte())
         }
-        // And those of before users.
-        if !reader.isAtEnd { image = image.with(try userTable(from: &reader)) }
-        // And those of before partitions could be moved.
-        if !reader.isAtEnd { image = image.with(try moves(from: &reader)) }
-        // And those of before racks.
-        guard !reader.isAtEnd else { return image }
+        image = image.with(try userTable(from: &reader))
+        image = image.with(try moves(from: &reader))
         image = try image.withNodes { (node) throws(DecodeError) in
             node.rack = try reader.lengthPrefixed().text
         }
-        // And those of before one knew the levels of former members, and throttles, here.
-        guard !reader.isAtEnd else { return image }
         for index in removed.indices { removed[index].level = FeatureLevel(try reader.byte()) }
         var throttles: [CopyThrottle] = []
         for _ in 0..<(try count(from: &reader, limit: Controller.nodesMax + 1)) {
@@ -338,11 +317,10 @@ enum ControlRecordCodec {
         from reader: inout ByteReader
     ) throws(DecodeError) -> NodeRecord {
         var node = try node(from: &reader)
-        // A registration written by an older version can end before any of these fields.
-        if !reader.isAtEnd { node.watermark = try watermark(from: &reader) }
-        if !reader.isAtEnd { node.kafkaAddress = try reader.lengthPrefixed().text }
-        if !reader.isAtEnd { node.level = FeatureLevel(try reader.byte()) }
-        if !reader.isAtEnd { node.rack = try reader.lengthPrefixed().text }
+        node.watermark = try watermark(from: &reader)
+        node.kafkaAddress = try reader.lengthPrefixed().text
+        node.level = FeatureLevel(try reader.byte())
+        node.rack = try reader.lengthPrefixed().text
         if reader.isAtEnd {
             KafkaEndpointCodec.noteOmitted(from: &node)
         } else {
