@@ -142,7 +142,7 @@ def test_a_topic_is_trimmed_and_shrinks(single):
     assert "past the end" in failure(single, "topic trim log --before 5 -p 0", code=64)
     assert "in the future" in failure(single, "topic trim log --before 2206-01-01", code=64)
     decline(single, "topic trim log --before end")
-    for flags, count in (("999999d", 0), ("7d --dry-run", 4), ("7d", 4), ("7d", 0), ("3 -p 0", 1)):
+    for flags, count in (("99999d", 0), ("7d --dry-run", 4), ("7d", 4), ("7d", 0), ("3 -p 0", 1)):
         assert show(single, f"topic trim log --before {flags}")["records"] == count
     assert [message.value() for message in consume(single, "log")] == [b"b"]
     wait_until(lambda: size() < 300_000, "the space to be freed")

@@ -32,9 +32,11 @@ def test_scalars_follow_the_core_schema(martlet):
     assert "f.yaml:2: 010 is the number 10" in warnings and ".5" not in warnings
 
 
-def test_a_flag_file_that_relied_on_numbers_being_text_stays_valid(martlet):
-    value, warnings = evaluate(martlet, "{007: 0x1, other: text}", default="007")
-    assert value == "0x1" and "007 is read as text" in warnings
+def test_a_number_where_a_flag_needs_text_is_rejected_with_a_hint(martlet):
+    text = "flags:\n  f: {state: ENABLED, defaultVariant: 007, variants: {007: a}}\n"
+    done = martlet(text, "flag", "evaluate", "-f")
+    assert done.returncode == 1 and "f.yaml:2: 007 is the number 7; quote it" in done.stderr
+    assert evaluate(martlet, "{007: a}", default="'007'")[0] == "a"
 
 
 def test_aliases_and_merge_keys(martlet):

@@ -5,9 +5,9 @@ package enum OutputFormat: String, ExpressibleByArgument, CaseIterable {
     case json
     case yaml
 
-    /// `text` and etcdctl's `simple` are synonyms of `table`.
+    /// Also accepts `simple`, which is etcdctl's name for `table`.
     package init?(argument: String) {
-        self.init(rawValue: ["text", "simple"].contains(argument) ? "table" : argument)
+        self.init(rawValue: argument == "simple" ? "table" : argument)
     }
 }
 

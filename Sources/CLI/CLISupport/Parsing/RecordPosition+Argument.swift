@@ -15,22 +15,13 @@ extension RecordPosition: ExpressibleByArgument {
             if let number = Int64(argument) {
                 guard number > .min else { return nil }
                 self = number < 0 || argument.hasPrefix("-") ? .beforeEnd(-number) : .offset(number)
-            } else if let milliseconds = Self.duration(argument) {
-                self = .ago(milliseconds)
+            } else if let nanoseconds = Interval.nanoseconds(in: argument) {
+                self = .ago(Int64(nanoseconds / 1_000_000))
             } else if let time = UTCTime.milliseconds(argument) {
                 self = .time(time)
             } else {
                 return nil
             }
         }
-    }
-
-    /// Ages such as `999999d`, which scripts use for "all", overflow the nanoseconds of `Interval`.
-    private static func duration(_ text: String) -> Int64? {
-        let units: [Character: Int64] = ["s": 1_000, "m": 60_000, "h": 3_600_000, "d": 86_400_000]
-        guard let unit = text.last.flatMap({ units[$0] }), let count = Int64(text.dropLast()),
-            (0...1_000_000).contains(count)
-        else { return Interval.nanoseconds(in: text).map { Int64($0 / 1_000_000) } }
-        return count * unit
     }
 }

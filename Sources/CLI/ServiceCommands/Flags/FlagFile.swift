@@ -16,7 +16,8 @@ enum FlagFile {
             guard let text = String(validating: bytes, as: UTF8.self) else {
                 throw FlagFormatError(at: "", "the text is not UTF-8")
             }
-            return try definition(YAMLNode.parse(text, depthMax: FlagLimits.depthMax), path: path)
+            let root = try YAMLNode.parse(text, depthMax: FlagLimits.depthMax)
+            return try FlagDefinition(document: value(of: root, in: path))
         } catch {
             throw CommandFailure(
                 failure: "\(path == "-" ? "standard input" : path) is not a valid flag definition",
@@ -44,49 +45,21 @@ enum FlagFile {
         return isUTF16 ? Array(TextFile.decode(bytes).utf8) : bytes
     }
 
-    /// Earlier releases read only JSON's notation as numbers, and a file that needs that stays valid.
-    private static func definition(_ root: YAMLNode, path: String) throws -> FlagDefinition {
-        var respelled: [(line: Int, text: String, number: String)] = []
-        let document = value(of: root) { line, text, number in
-            if text != number { respelled.append((line, text, number)) }
-            return true
-        }
-        do {
-            let definition = try FlagDefinition(document: document)
-            // These may be postal codes, phone numbers or hashes.
-            for (line, text, number) in respelled where !text.contains(".") {
-                Output.warn(
-                    "\(path):\(line): \(text) is the number \(number); quote it if it is text"
-                )
-            }
-            return definition
-        } catch {
-            let former = value(of: root) { _, text, number in text == number }
-            guard let definition = try? FlagDefinition(document: former) else { throw error }
-            for (line, text, _) in respelled {
-                Output.warn(
-                    "\(path):\(line): \(text) is read as text, because the file is invalid with "
-                        + "YAML's numbers (\(error)); quote the values that are text"
-                )
-            }
-            return definition
-        }
-    }
-
-    private static func value(
-        of node: YAMLNode,
-        isNumber: (_ line: Int, _ text: String, _ number: String) -> Bool
-    ) -> FlagValue {
+    private static func value(of node: YAMLNode, in path: String) -> FlagValue {
         switch node.content {
         case .null: return .null
-        case .sequence(let items): return .array(items.map { value(of: $0, isNumber: isNumber) })
+        case .sequence(let items): return .array(items.map { value(of: $0, in: path) })
         case .mapping(let entries):
-            let pairs = entries.map { ($0.key, value(of: $0.value, isNumber: isNumber)) }
+            let pairs = entries.map { ($0.key, value(of: $0.value, in: path)) }
             return .object(Dictionary(pairs) { _, last in last })
         case .scalar(let text):
             if let flag = node.boolean { return .bool(flag) }
-            guard let number = node.number, isNumber(node.line, text, number) else {
-                return .string(text)
+            guard let number = node.number else { return .string(text) }
+            // These may be postal codes, phone numbers or hashes.
+            if text != number, !text.contains(".") {
+                Output.warn(
+                    "\(path):\(node.line): \(text) is the number \(number); quote it if it is text"
+                )
             }
             return (try? FlagValue(parsing: Array(number.utf8))) ?? .string(text)
         }

@@ -5,10 +5,6 @@ import MartletQuery
 
 enum QueryFormat: String, ExpressibleByArgument, CaseIterable {
     case table, csv, json
-
-    init?(argument: String) {
-        self.init(rawValue: ["jsonl", "ndjson"].contains(argument) ? "json" : argument)
-    }
 }
 
 /// Prints a query's rows as they arrive.
