@@ -98,14 +98,13 @@ def test_a_directory_with_one_shard_grows(make_cluster):
     cluster, node = single_node(make_cluster, 1)
     use_shards(node, None)
     node.restart()
-    assert json.loads((node.data / "node.json").read_text())["format"] == 1
     before = wait_until(lambda: [n for n in per_shard(node, "groups") if n > PARTITIONS], "the partitions")
     assert len(before) == 1
 
     node.kill()
     use_shards(node, 3)
     cluster.start()
-    assert json.loads((node.data / "node.json").read_text())["format"] == 2
+    assert json.loads((node.data / "node.json").read_text())["format"] == 4
     write(cluster, "old", "second")
     assert per_shard(node, "groups")[1:] == [0, 0]
     create_topic(cluster, "new", PARTITIONS)

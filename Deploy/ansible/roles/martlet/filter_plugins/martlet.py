@@ -200,7 +200,7 @@ def _settings(name: str, address: str, membership: Record, release: str, good: s
     extra = {key.replace("_", "-"): value for key, value in extra.items()}
     if taken := sorted(extra.keys() & (settings.keys() | RESERVED)):
         raise Refusal(f"Remove {', '.join(taken)} from martlet_settings: the role decides that.")
-    # Not on a new node, where the hold would prevent `cluster secure` and further shards.
+    # Not on a new node, where the hold would prevent `cluster secure`.
     if good and (not good.startswith(HEADER + release) or _parse(good).get("hold-feature-level") == "true"):
         settings["hold-feature-level"] = True
     listeners = [{"protocol": "http", "name": "admin", "address": _at(address, 8443), "tls": "on"}]
