@@ -8,7 +8,7 @@ public enum UnsupportedBrokerSettings {
     }
 
     /// The first row that matches applies.
-    private static let table: [(names: [String], alternative: String)] = [
+    public static let table: [(names: [String], alternative: String)] = [
         (
             ["listeners", "advertised.listeners", "listener.*", "early.start.listeners"],
             "start the node with --kafka, --kafka-advertised or --listener"

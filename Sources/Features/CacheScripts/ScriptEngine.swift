@@ -9,7 +9,7 @@ public struct ScriptBudget: Sendable {
     public static let milliseconds: Int64 = 100
 
     /// The most time in commands that can be exempt, in case their work is underestimated.
-    private static let exemptMilliseconds: Int64 = 1_000
+    static let exemptMilliseconds: Int64 = 1_000
 
     private let total: Int64
     var nanoseconds: Int64

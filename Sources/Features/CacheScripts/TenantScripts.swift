@@ -2,8 +2,8 @@ internal import MartletBytes
 
 /// One tenant's most recently used scripts, and the Lua state that holds their compiled forms.
 struct TenantScripts: Sendable {
-    private static let scriptsMax = 1_000
-    private static let sourceBytesMax = 2 << 20
+    static let scriptsMax = 1_000
+    static let sourceBytesMax = 2 << 20
 
     /// What a script occupies besides its source.
     private static let overheadBytes = 384

@@ -4,12 +4,15 @@ internal import Logging
 internal import MartletSessions
 internal import NIOCore
 
-/// The routes of the HTTP port.
-enum Routes {
-    private static let probePaths: [RouterPath] = [
+extension HTTPFront {
+    /// The paths that `NodeProbes` answers.
+    public static let probePaths: [String] = [
         "health", "livez", "livez/:check", "readyz", "readyz/:check", "version", "metrics",
     ]
+}
 
+/// The routes of the HTTP port.
+enum Routes {
     /// The probes see every common method, so that they can reject it with 405 instead of 404.
     private static let probeMethods: [HTTPRequest.Method] = [
         .get, .head, .post, .put, .patch, .delete, .options, .trace,
@@ -21,9 +24,9 @@ enum Routes {
     ) -> Hummingbird.Router<HTTPContext> {
         let router = Hummingbird.Router(context: HTTPContext.self)
         router.add(middleware: PlainTextErrorMiddleware())
-        for path in probePaths {
+        for path in HTTPFront.probePaths {
             for method in probeMethods {
-                router.on(path, method: method) { request, context -> Response in
+                router.on(RouterPath(path), method: method) { request, context -> Response in
                     do throws(CrossSiteGuard.Rejection) {
                         try context.connection.checkSite(of: request.head, requiresKnownHost: false)
                     } catch {

@@ -55,6 +55,7 @@ enum Program {
     }
 
     private static func run(_ words: [String]) async throws {
+        if words == [ProductTables.flag] { return try Output.send(ProductTables.json()) }
         try ByteArgument.requireText(Array(words.prefix(1)))
         let (named, path) = try CommandPath.check(words, under: Martlet.self)
         do throws(CLIError) {

@@ -25,7 +25,7 @@ import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from kafka.protocol.consumer import FetchRequest
 
-from harness import MARTLET, ROOT, EtcdClient, RawKafka, create_topic, find_paths, produce, run, wait_until
+from harness import MARTLET, EtcdClient, RawKafka, create_topic, find_paths, produce, run, wait_until
 from harness.file_faults import FileFaults
 from harness.raw_produce import produce_frame, produce_once
 from harness.system import environment
@@ -660,20 +660,13 @@ def test_a_node_without_peers_notices_that_its_journal_is_gone(site):
     assert all(path.exists() for path in kept)
 
 
-def test_the_library_intercepts_every_call_of_the_file_layer(tmp_path):
+def test_the_library_intercepts_the_variants_that_the_binary_calls(tmp_path):
+    """Tests/Tools/test_sources.py checks that it has every function that the file layer names."""
+
     def symbols(*arguments):
         return {line.split()[-1].split("@")[0] for line in run("nm", "-D", *arguments).stdout.splitlines()}
 
-    platform = ROOT / "Sources" / "Platform"
-    sources = [*platform.glob("Files/*.swift"), platform / "SystemEnvironment" / "OpenFile+Linux.swift"]
-    sources += [platform / "CPosix" / "posix.c"]
-    named = {name for source in sources for name in re.findall(r"(?<![.\w])(\w+)\(", source.read_text())}
-    called = {name for name in symbols("--undefined-only", MARTLET) if name.removesuffix("64") in named}
-    assert {"readdir", "pwritev", "syncfs"} <= called
-    # The callers of fcntl have a fallback, and nothing depends on closedir or on tidying up with remove.
-    others = {"closedir", "fcntl", "fcntl64", "remove", "strerror", "syscall", "uname"}
-    others |= {"geteuid", "getpriority", "setpriority", "madvise"}
-    others |= {"pthread_self", "pthread_setname_np", "sched_getscheduler"}
-    # A failed look at the page cache postpones holes, exactly as the failed flock before it does.
-    others |= {"mincore", "mmap", "mmap64", "munmap", "sysconf"}
-    assert called - symbols("--defined-only", FileFaults(tmp_path).library) - others == set()
+    intercepted = symbols("--defined-only", FileFaults(tmp_path).library)
+    known = intercepted | {"sync", "truncate"}
+    called = {name for name in symbols("--undefined-only", MARTLET) if name.removesuffix("64") in known}
+    assert {"readdir", "pwritev", "syncfs"} <= called <= intercepted

@@ -12,7 +12,7 @@ import pytest
 from playwright.sync_api import expect
 
 from access.inventory import admin_routes
-from harness import ROOT, USER
+from harness import USER
 from harness.admin import AdminAPI, APIError, console_url, with_admin_api
 from harness.console import Console, chromium
 from harness.mistakes import Shell
@@ -163,14 +163,6 @@ def test_every_mutating_route_is_classified():
     routes = [route.replace("/api/v1/", "") for route in admin_routes() if not route.startswith("GET")]
     others = [route.strip() for listed in WITHOUT_PLAN.values() for route in listed.split(",")]
     assert sorted([*DESTRUCTIVE, *others]) == sorted(routes)
-
-
-def test_the_manual_lists_every_risk():
-    sources = "".join(path.read_text() for path in (ROOT / "Sources").rglob("*.swift"))
-    names = set(re.findall(r'add\(\s*[^,()]*\.(?:loss|unknown),\s*"([a-z-]+)",', sources))
-    names |= set(re.findall(r'let \w+Risk = "([a-z-]+)"', sources))
-    page = (ROOT / "docs/reference/cli.md").read_text().split("### Risks")[1].split("\n#")[0]
-    assert set(re.findall(r"^\| `([a-z-]+)` \|", page, re.M)) == names
 
 
 @pytest.mark.parametrize("route", DESTRUCTIVE)

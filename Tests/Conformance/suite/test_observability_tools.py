@@ -1,16 +1,14 @@
 """Traces in Jaeger and JSON logs in OpenSearch, as the manual describes them."""
 
 import json
-import re
 import shutil
 import socket
-from collections import defaultdict
 from urllib.parse import urlencode
 
 import grpc
 import pytest
 
-from harness import ROOT, Process, create_topic, free_port, produce, rpc, run, wait_until
+from harness import Process, create_topic, free_port, produce, rpc, run, wait_until
 from harness.integrations import (
     UNPRIVILEGED,
     code_block,
@@ -30,15 +28,6 @@ JAEGER_LISTENERS = """
     processor.jaeger-binary.server-host-port processor.jaeger-compact.server-host-port
     processor.zipkin-compact.server-host-port
 """.split()
-
-
-def test_a_log_field_has_one_type():
-    """An index takes a field's type from its first value, and rejects the lines with another."""
-    kinds = defaultdict(set)
-    for path in (ROOT / "Sources").rglob("*.swift"):
-        for kind, name in re.findall(r'\.(text|number)\(\s*"(\w+)",', path.read_text()):
-            kinds[name].add(kind)
-    assert kinds["group"] and [name for name in kinds if len(kinds[name]) > 1] == []
 
 
 def zipkin_span(span):

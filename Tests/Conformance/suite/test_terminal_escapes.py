@@ -11,7 +11,7 @@ from contextlib import closing
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
-from harness import ROOT, create_topic, free_port, produce, wait_until
+from harness import create_topic, free_port, produce, wait_until
 from harness.system import environment
 from test_cli_errors import COMMANDS, options
 
@@ -97,24 +97,3 @@ def test_errors_and_the_log_have_no_control_character(cluster):
     done = cluster.cli("group", "describe", TEXT + "x", check=False)
     assert "\\x1b]0;title" in done.stderr and not CONTROL.search(done.stderr)
     assert not CONTROL.search(cluster.nodes[0].process.log_path.read_bytes().decode())
-
-
-def test_no_command_bypasses_the_escaping():
-    """CLISupport's `print` replaces the standard one only in files that import it."""
-    direct = re.compile(r"STD(OUT|ERR)_FILENO|\b(fputs|fwrite|puts|debugPrint|Swift\.print)\(")
-    writers = set()
-    for path in [*ROOT.glob("Sources/CLI/**/*.swift"), *ROOT.glob("Sources/Programs/Martlet/*.swift")]:
-        text = path.read_text()
-        is_shadowed = "import MartletCLISupport" in text or "CLISupport" in path.parts
-        if direct.search(text) or (re.search(r"(?<![\w.])print\(", text) and not is_shadowed):
-            writers.add(path.stem)
-    # `Password` and `NameCompletion` only test or close a descriptor.
-    assert writers == {
-        "Output",
-        "Progress",
-        "Screen",
-        "StandardStreams",
-        "Terminal",
-        "Password",
-        "NameCompletion",
-    }

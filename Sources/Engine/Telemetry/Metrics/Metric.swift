@@ -29,12 +29,20 @@ public struct Metric: Sendable, Hashable {
     }
 
     /// Every family that a node may show.
-    public static var all: [Metric] {
-        let sections = [
-            server, probes, disk, keyspace, leases, network, calls, streams, kafkaAPIs, topics,
-            consumerGroups, queues, keyspaces, tenants, cluster, metering, tiering, ours, tracing,
-            values, backups, cache, flags, discovery, xds, system,
+    public static var all: [Metric] { sections.flatMap(\.metrics) }
+
+    /// The families under the headings that the manual gives them.
+    public static var sections: [(title: String, metrics: [Metric])] {
+        [
+            ("Server and Raft", server), ("Probes", probes), ("Journal and snapshots", disk),
+            ("Keyspace", keyspace), ("Leases", leases), ("Network", network), ("gRPC", calls),
+            ("Kafka", streams), ("Kafka requests", kafkaAPIs), ("Topics", topics),
+            ("Consumer groups", consumerGroups), ("Share groups", queues),
+            ("Each keyspace", keyspaces), ("Tenants", tenants), ("Cluster", cluster),
+            ("Audit and usage", metering), ("Tiered storage", tiering), ("Node internals", ours),
+            ("Tracing", tracing), ("Values", values), ("Backups", backups), ("Cache", cache),
+            ("Feature flags", flags), ("Service discovery", discovery), ("xDS", xds),
+            ("Process", system),
         ]
-        return sections.flatMap { $0 }
     }
 }

@@ -15,7 +15,7 @@ final class Workspace {
     /// The last run goes through them all without yielding its shard. A node that is silent for 1.5 s loses
     /// its partitions, so that has to take much less on a slow machine.
     static let keysMax = 1 << 16
-    private static let runsMax = 1_024
+    static let runsMax = 1_024
 
     /// The `Store.workBytes` of all runs, after which no further one begins.
     private static let totalWorkBytesMax = 8 * Batch.workBytesMax

@@ -58,6 +58,13 @@ struct RegistrySettings: Codable, Equatable {
     var hasConfig: Bool { self != RegistrySettings(mode: mode) }
 }
 
+extension SchemaRegistry {
+    /// The names of the settings that a registry or a subject stores.
+    public static var settingNames: [String] {
+        Mirror(reflecting: RegistrySettings()).children.compactMap(\.label)
+    }
+}
+
 /// The record that every change compares and rewrites, which makes a tenant's changes serial.
 struct RegistryRecord: Codable, Equatable {
     /// The highest ID so far, which keeps the IDs of deleted schemas from being assigned again.

@@ -1,11 +1,11 @@
 internal import Hummingbird
 internal import MartletAPIKit
-internal import MartletJSON
+public import MartletJSON
 internal import MartletYAML
 
 /// The API's description, which is written in YAML and served as JSON.
-enum OpenAPIDocument {
-    static func value() throws -> JSONValue {
+public enum OpenAPIDocument {
+    public static func value() throws -> JSONValue {
         let text = String(decoding: EmbeddedFiles.all["openapi.yaml"] ?? [], as: UTF8.self)
         return JSONValue(try YAMLNode.parse(text, depthMax: 32))
     }

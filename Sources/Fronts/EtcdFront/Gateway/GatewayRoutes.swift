@@ -1,7 +1,7 @@
-internal import MartletEtcdWire
+public import MartletEtcdWire
 
 /// The paths of etcd's JSON gateway.
-enum GatewayRoutes {
+public enum GatewayRoutes {
     /// The method of a path, as etcd's gateway has them: `/v3/kv/range`, also under `/v3beta`.
     static func method(of path: String) -> EtcdMethod? {
         for version in ["/v3/", "/v3beta/"] where path.hasPrefix(version) {
@@ -10,7 +10,7 @@ enum GatewayRoutes {
         return nil
     }
 
-    static let methods: [String: EtcdMethod] = [
+    public static let methods: [String: EtcdMethod] = [
         "kv/range": .range,
         "kv/put": .put,
         "kv/deleterange": .deleteRange,

@@ -122,9 +122,18 @@ public struct RouteTable: Sendable {
         routes[path, default: [:]][method] = Route(query: [], respond: respond)
     }
 
-    public func install(in router: Hummingbird.Router<HTTPContext>) {
+    /// Every route, as `GET /api/v1/topics/{name}`.
+    public var operations: [String] {
+        paths.flatMap { path, _, routes in routes.keys.map { "\($0) /\(path)" } }
+    }
+
+    private var paths: [(String, ErrorFormat, [Method: Route])] {
         let own = routes.map { (Self.prefix + $0.key, Self.ownErrors, $0.value) }
-        let all = own + rootRoutes.map { ($0.key, $0.value.errors, $0.value.routes) }
+        return own + rootRoutes.map { ($0.key, $0.value.errors, $0.value.routes) }
+    }
+
+    public func install(in router: Hummingbird.Router<HTTPContext>) {
+        let all = paths
         for method in Self.methods {
             for (path, errors, routes) in all {
                 router.on(RouterPath(path), method: method) { request, context in

@@ -21,7 +21,7 @@ extension NodeConfiguration {
     }
 
     /// What the HTTP ports serve besides health checks and metrics.
-    func httpServices(_ services: NodeServices, backups: BackupJobs) -> [any HTTPService] {
+    func httpServices(_ services: NodeServices, backups: BackupJobs?) -> [any HTTPService] {
         guard adminAPI.mode != .off, !listeners(of: .http).isEmpty else { return [] }
         let options = AdminService.Options(nodeName: name, version: Version.number)
         return [

@@ -4,8 +4,7 @@ import re
 
 from kafka.protocol.admin import DescribeConfigsRequest, IncrementalAlterConfigsRequest
 
-from .limits import quantity
-from .markdown import code, prose, table
+from .markdown import code, prose, quantity, table
 
 RESOURCE_NAME = "reference"
 RESOURCE_TYPES = {"topic": 2, "cluster": 4, "group": 32}
@@ -15,9 +14,9 @@ INT64_MAX = str(2**63 - 1)
 def _default(setting):
     if setting.value == INT64_MAX:
         return "no limit"
-    unit = {"ms": "milliseconds", "bytes": "bytes"}.get(setting.name.rpartition(".")[2])
-    if unit and re.fullmatch(r"\d{4,}", setting.value or ""):
-        return quantity(unit, setting.value)
+    unit = setting.name.rpartition(".")[2]
+    if unit in ("ms", "bytes") and re.fullmatch(r"\d{4,}", setting.value or ""):
+        return quantity(int(setting.value), unit)
     return code(setting.value)
 
 

@@ -1,34 +1,50 @@
-"""Every `martlet` command that a message or a help text suggests fits the program's own grammar."""
+"""Every `martlet` command that a message or a help text suggests fits the program's grammar.
 
-import json
+The grammar comes from the manual's reference, which test_reference.py compares with the binary.
+"""
+
 import re
 import shlex
+from collections import namedtuple
+from pathlib import Path
 
 import pytest
 
-from harness import MARTLET, run
-from harness.system import ROOT
-
+ROOT = Path(__file__).resolve().parents[2]
+Argument = namedtuple("Argument", "syntax is_required")
 # Labels of stored formats, and prose about the program.
 NOT_COMMANDS = re.compile(r"(marker|keyring|record key|backup|backup index) 1|command |start \[")
 # Commands whose validation asks for more than their grammar.
 NEED_AN_OPTION = {"cluster secure", "context create", "context set", "encryption rewrap", "start"}
+# The node settings that take no value, which their table does not show.
+SWITCHES = {"dev", "allow-unreliable-sync", "force-new-cluster", "hold-feature-level", "join-unencrypted"}
+SWITCHES |= {"metrics-public-names", "peer-verify-member-id", "recreate-lost-partitions"}
 INTERPOLATION = re.compile(r"\\\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)")
 END = re.compile(r"""[);`…]|[,:.](?: (?!--)|$)| [(<>|\[]| &&| -- |  |\\n""")
 
 
 @pytest.fixture(scope="module")
 def grammar():
-    root = json.loads(run(MARTLET, "--experimental-dump-help").stdout)["command"]
-    # A node's settings are not declared to the parser.
-    start = next(command for command in root["subcommands"] if command["commandName"] == "start")
-    start["arguments"] = [
-        {"kind": "option" if value else "flag", "isOptional": True, "names": [{"name": name}]}
-        for name, value in re.findall(
-            r"^  (?:-h, )?--([\w-]+)( <)?", run(MARTLET, "start", "-h").stdout, re.M
-        )
-    ]
-    return root
+    """The arguments of each command, by the words after `martlet`."""
+    page = (ROOT / "docs/reference/commands.md").read_text()
+    _, *parts = re.split(r"^#+ (martlet .*|.* flags)$", page, flags=re.M)
+    sections = dict(zip(map(str.lower, parts[::2]), parts[1::2], strict=True))
+    settings = (ROOT / "docs/reference/configuration.md").read_text().split("node-settings -->")[1]
+    sections["node settings"] = re.sub(
+        r"^\| `(.*?)`",
+        lambda row: f"| `--{row[1]}{'' if row[1] in SWITCHES else ' VALUE'}`",
+        settings.split("<!--")[0],
+        flags=re.M,
+    )
+
+    def arguments(text):
+        rows = re.findall(r"^\| `(.*?)` \| (required \|)?", text, re.M)
+        shared = re.findall(r"It takes the \[(.*?)\]", text)
+        own = [Argument(syntax, bool(required)) for syntax, required in rows]
+        return own + [argument for title in shared for argument in arguments(sections[title])]
+
+    commands = {title: text for title, text in sections.items() if title.startswith("martlet ")}
+    return {(): []} | {tuple(title.split()[1:]): arguments(text) for title, text in commands.items()}
 
 
 def suggestions(source):
@@ -48,42 +64,41 @@ def suggestions(source):
             yield shlex.split(END.split(rest)[0].replace("'", "")), is_quoted and not is_advice
 
 
-def fault(command, words, is_name):
+def fault(grammar, words, is_name):
     """Why the parser would reject the words, or None."""
-    words, path = list(words), []
-    while words and command.get("subcommands") and not words[0].startswith("-"):
-        path.append(words.pop(0))
+    words, path, groups = list(words), (), {path[:-1] for path in grammar}
+    while words and path in groups and not words[0].startswith("-"):
+        path += (words.pop(0),)
         if path[-1] == "VALUE":
             return None
-        command = next((each for each in command["subcommands"] if each["commandName"] == path[-1]), None)
-        if not command:
+        if path not in grammar:
             return f"unknown command {path[-1]}"
     if words == ["--help"] or (is_name and not words):
         return None
-    if command.get("subcommands") and not command.get("defaultSubcommand"):
+    if path in groups:
         return "no subcommand"
     if " ".join(path) in NEED_AN_OPTION and not any(
         word.startswith("-") or word == "VALUE" for word in words
     ):
         return "no option"
-    declared, seen = command.get("arguments", []), []
-    options = {name["name"]: each for each in declared for name in each.get("names", [])}
-    places = [each for each in declared if each["kind"] == "positional"]
+    declared, seen = grammar[path], []
+    options = {name: each for each in declared for name in re.findall(r"(?:^|, )(-[\w-]+)", each.syntax)}
+    places = [each for each in declared if not each.syntax.startswith("-")]
     while words:
         word = words.pop(0)
         if word == "--VALUE" or (word == "VALUE" and not places):
             return None  # The rest is put together at run time.
         if re.match("--?[a-z]", word):
-            if not (option := options.get(word.lstrip("-").removesuffix("VALUE"))):
+            if not (option := options.get(word.removesuffix("VALUE"))):
                 return f"unknown option {word}"
-            if option["kind"] == "option" and not (words and words.pop(0)) and not is_name:
+            if re.search("[^,] ", option.syntax) and not (words and words.pop(0)) and not is_name:
                 return f"no value for {word}"
             seen.append(option)
         elif places:
-            seen.append(places[0] if places[0]["isRepeating"] else places.pop(0))
+            seen.append(places[0] if " ..." in places[0].syntax else places.pop(0))
         else:
             return f"unexpected {word}"
-    missing = [each["valueName"] for each in declared if not each["isOptional"] and each not in seen]
+    missing = [each.syntax for each in declared if each.is_required and each not in seen]
     return f"missing {missing[0]}" if missing and not is_name else None
 
 
@@ -109,7 +124,7 @@ def test_suggested_commands_parse(grammar):
         ('"martlet topic lsit"', "unknown command lsit"),
         ('"martlet cluster upgrade"', "no subcommand"),
         ('"martlet topic list "\n + "--nope"', "unknown option --nope"),
-        ("\"run 'martlet topic describe'\"", "missing name"),
+        ("\"run 'martlet topic describe'\"", "missing NAME"),
         ('"martlet topic describe \\(name) again"', "unexpected again"),
     ],
 )
