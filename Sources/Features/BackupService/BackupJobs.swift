@@ -287,26 +287,21 @@ public actor BackupJobs {
         }
     }
 
-    /// This cluster, once it has the identity that its feature level promises.
+    /// This cluster, once it has its identity.
     nonisolated func owner() async throws(CLIError) -> BackupOwner {
         try await Retry.run(
             for: Self.identityTimeout,
             backoff: .constant(Self.identityPoll),
             while: { (_: CLIError) in true }
         ) { () async throws(CLIError) in
-            guard let image = await cluster.node.metadata(), let level = image.level,
-                image.identity != nil || level < .recovery
-            else {
+            guard let identity = await cluster.node.metadata()?.identity else {
                 throw CLIError(
                     failure: "this node does not know the cluster's identity yet",
                     cause: "the cluster is starting, or has no quorum",
                     fix: "check the cluster, and try again: martlet cluster health"
                 )
             }
-            return BackupOwner(
-                cluster: cluster.runtime.settings.cluster.hex,
-                identity: image.identity
-            )
+            return BackupOwner(cluster: cluster.runtime.settings.cluster.hex, identity: identity)
         }
     }
 
@@ -316,15 +311,8 @@ public actor BackupJobs {
 
     /// Throws unless the cluster can run jobs.
     nonisolated func checkReady() async throws(CLIError) {
-        let image = await cluster.node.metadata()
-        guard let image, let level = image.level, level >= .dataMovement else {
-            throw CLIError(
-                failure: "the cluster cannot take or restore backups yet",
-                cause: "they need feature level \(FeatureLevel.dataMovement), on every node",
-                fix: "finish the upgrade: martlet cluster upgrade finalize"
-            )
-        }
-        guard options.isShared || image.members.count <= 1 else {
+        let memberCount = await cluster.node.metadata()?.members.count ?? 0
+        guard options.isShared || memberCount <= 1 else {
             throw CLIError(
                 failure: "the cluster has no object store for backups",
                 cause: "the default store is inside one node's data directory",

@@ -122,12 +122,6 @@ public final class SchemaRegistry: APIRoutes {
         in lineage: Lineage?,
         for caller: Caller
     ) async throws -> Bool {
-        if let feature = change.newFeature, (caller.metadata.level ?? .first) < .isolation {
-            throw RegistryError(
-                .notPermitted,
-                "\(feature) needs feature level \(FeatureLevel.isolation.number): finish the upgrade"
-            )
-        }
         do {
             let isCommitted = try await views.keyspace.commit(
                 lineage?.recorded(in: change.transaction) ?? change.transaction,

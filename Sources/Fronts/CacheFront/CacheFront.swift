@@ -30,7 +30,6 @@ public final class CacheFront: ProtocolFront {
     var buffers: BudgetAccount
 
     private(set) var isShuttingDown = false
-    private var hasSeenIsolationLevel = false
     private var storage = StorageGauge()
 
     private(set) var sessions: [UInt64: any CommandSource] = [:]
@@ -46,7 +45,7 @@ public final class CacheFront: ProtocolFront {
     /// When to close the sessions that are not read until their clients read, which they may never do.
     private var stallDeadlines: [UInt64: Instant] = [:]
 
-    /// The completions of batches that another thread executes or forwards.
+    /// The completions of batches that another thread executes.
     private var completions: [UInt64: (BatchResult) -> Void] = [:]
 
     /// It exists on the home shard only.
@@ -141,17 +140,6 @@ public final class CacheFront: ProtocolFront {
     /// Whether the node's metadata may decide logins and ACLs.
     var isTrusted: Bool { context.pipeline.isReady }
 
-    /// Whether all nodes know locks, databases, scripts and all types of values.
-    var hasIsolationLevel: Bool {
-        if !hasSeenIsolationLevel, let level = context.shard.metadata?.level {
-            hasSeenIsolationLevel = level >= .isolation
-        }
-        return hasSeenIsolationLevel
-    }
-
-    /// Whether all nodes rehearse commands, and let scripts use undeclared keys.
-    var hasScaleLevel: Bool { (context.shard.metadata?.level ?? .first) >= .scale }
-
     /// Returns the session's number, which is unique on the node.
     func register(_ session: any CommandSource) -> UInt64 {
         lastNumber += 1
@@ -192,13 +180,7 @@ public final class CacheFront: ProtocolFront {
         if batch.lock?.action.executes != false {
             counters.forwarded += UInt64(batch.units.reduce(0, +))
         }
-        if hasIsolationLevel { return links.send(batch, to: owner, completion: completion) }
-        let (number, origin) = (store(completion), router.shard)
-        router.send(to: .home) { home in
-            home.links.send(batch, to: owner) { [unowned home] result in
-                home.router.send(to: origin) { $0.complete(number, result) }
-            }
-        }
+        links.send(batch, to: owner, completion: completion)
     }
 
     /// The same for the leader of a durable partition, which only the shard of its group is sure to know.

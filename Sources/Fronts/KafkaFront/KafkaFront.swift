@@ -34,8 +34,6 @@ public final class KafkaFront: ProtocolFront {
     private let links: BrokerLinks
     let tunnels: Tunnels
 
-    private let endpointRecovery: EndpointRecovery
-
     /// Creates the front of one shard; all fronts of a node must get the same `shared`.
     public init(_ environment: FrontContext, shared: KafkaNodeState) {
         context = HandlerContext(environment, shared: shared)
@@ -45,7 +43,6 @@ public final class KafkaFront: ProtocolFront {
         appender = PartitionAppender(context: context)
         reader = PartitionReader(context: context)
         retention = RetentionScheduler(context: context)
-        endpointRecovery = EndpointRecovery(context: context)
         links = BrokerLinks(context: context)
         tunnels = Tunnels(environment, router: context.router)
         context.router.attach(self)
@@ -87,7 +84,6 @@ public final class KafkaFront: ProtocolFront {
         shareRequests.fetcher.tick()
         context.shares.tick()
         context.coordinators.tick()
-        if context.isHome { endpointRecovery.tick() }
         retention.tick()
         context.tiering?.tick()
         appender.tick()

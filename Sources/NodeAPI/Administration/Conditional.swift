@@ -3,8 +3,6 @@ internal import MartletGroups
 internal import MartletSessions
 
 /// An operation that takes effect only if the metadata still meets some conditions.
-///
-/// Below `FeatureLevel.valueFiles`, they are checked only when the operation is planned.
 public struct Conditional<Operation: AdminOperation>: AdminOperation {
     private let operation: Operation
     private let conditions: [MetadataCondition]
@@ -21,9 +19,7 @@ public struct Conditional<Operation: AdminOperation>: AdminOperation {
         guard conditions.allSatisfy(context.image.meets) else {
             throw OperationError(.conditionFailed)
         }
-        if context.node.shard.controlPlane.cluster.commonLevel >= .valueFiles {
-            plan.conditions += conditions
-        }
+        plan.conditions += conditions
         return plan
     }
 }

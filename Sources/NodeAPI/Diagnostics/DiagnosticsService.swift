@@ -80,11 +80,9 @@ public final class DiagnosticsService: Sendable {
             front.runInSteps(LocalObservation(front.context)) {
                 $0.survey?.observe(Limits.groupsPerStep, on: $1.shard) ?? true
             } completion: { front, observed in
-                // The oldest versions would count each request as a bad one.
-                let mayAskPeers = front.context.shard.controlPlane.cluster.commonLevel >= .isolation
                 front.collector.begin(
                     ReportQuery(sectionNames: ClusterFacts.sections.map(\.rawValue), tenant: nil),
-                    peerQuery: mayAskPeers ? ReportQuery(sectionNames: [], tenant: nil) : nil
+                    peerQuery: ReportQuery(sectionNames: [], tenant: nil)
                 ) {
                     var complete = observed
                     complete.reports = $0

@@ -6,7 +6,7 @@ enum Limits {
     /// Reports that one node builds at a time.
     static let buildsMax = 32
 
-    /// How long a connected member may take to acknowledge a request; older versions never do.
+    /// How long a connected member may take to acknowledge a request.
     static let acknowledgementNanoseconds: UInt64 = 1_500_000_000
 
     /// How long a collection waits for small reports: below the CLI's timeout of five seconds.

@@ -19,10 +19,10 @@ struct MemberCollector {
     let builder: ReportBuilder
     let workers: any Workers
 
-    /// Asks this node for `query`, and the other members for `peerQuery` unless that is nil.
+    /// Asks this node for `query`, and the other members for `peerQuery`.
     func begin(
         _ query: ReportQuery,
-        peerQuery: ReportQuery?,
+        peerQuery: ReportQuery,
         reply: @escaping @Sendable (CollectReportsResponse?) -> Void
     ) {
         let own = context.shard.node
@@ -33,7 +33,7 @@ struct MemberCollector {
             timeMilliseconds: context.wallClock.milliseconds
         )
         var asked: [NodeID] = []
-        for member in context.host.members where member.id == own || peerQuery != nil {
+        for member in context.host.members {
             let isReachable = member.id == own || context.host.isConnected(to: member.id)
             collection.add(member.id, name: member.name, isConnected: isReachable)
             if isReachable, member.id != own { asked.append(member.id) }
@@ -50,7 +50,7 @@ struct MemberCollector {
             return nil
         }
         guard let id else { return reply(nil) }
-        for node in asked { context.send(.request(peerQuery ?? query), id, to: node) }
+        for node in asked { context.send(.request(peerQuery), id, to: node) }
         builder.build(query, isCompressed: false) { deliver(.finished($0), from: own, to: id) }
     }
 

@@ -82,7 +82,7 @@ struct ReportCollection {
         let timeout = isLarge ? Limits.largeReportNanoseconds : Limits.reportNanoseconds
         for index in stages.indices where stages[index] != .finished {
             if stages[index] == .asked, elapsed(at: now) >= Limits.acknowledgementNanoseconds {
-                reports[index].error = "it does not answer: it is stalled, or runs an older version"
+                reports[index].error = "it does not answer: it is stalled"
             } else if elapsed(at: now) >= timeout {
                 reports[index].error = "its report did not arrive in time"
             } else {

@@ -83,7 +83,7 @@ public protocol CountingView: KeyspaceView {
 }
 
 extension SystemKeyspace {
-    /// Nil while older nodes, which would not maintain the key, may write too.
+    /// Nil until a new cluster has its identity.
     public func lineage(
         of snapshot: ViewSnapshot<some CountingView>,
         in tenant: TenantID
@@ -94,9 +94,7 @@ extension SystemKeyspace {
         if view.lineageEntry != nil, image?.identity == nil {
             image = try await node.currentMetadata()
         }
-        guard let image,
-            view.lineageEntry != nil || image.level ?? .first >= .integrity && image.identity != nil
-        else { return nil }
+        guard let image, view.lineageEntry != nil || image.identity != nil else { return nil }
         return Lineage(
             stored: view.lineageEntry,
             // An empty keyspace has revision 1.

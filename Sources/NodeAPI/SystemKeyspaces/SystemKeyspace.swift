@@ -86,13 +86,6 @@ public struct SystemKeyspace: Sendable {
         guard let image = await node.metadata(), let record = image.tenancy[tenant] else {
             throw APIError(.unavailable, "the node has not joined its cluster yet")
         }
-        guard let level = image.level, level >= .services else {
-            throw APIError(
-                .unavailable,
-                "this needs feature level \(FeatureLevel.services): upgrade all nodes, and check "
-                    + "'martlet cluster upgrade status'"
-            )
-        }
         do {
             try await client(.maintenance(in: .default), "").perform(
                 CreateKeyspace(record.qualify(name.rawValue))

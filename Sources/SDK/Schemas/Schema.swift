@@ -107,16 +107,6 @@ public final class Schema: Sendable {
         if case .protobuf(let schema) = model { schema.submittedIndexes != nil } else { false }
     }
 
-    /// Whether it may use Protobuf syntax that protoc 3.21, and so an earlier release, rejects.
-    public var needsCurrentProtoc: Bool {
-        guard case .protobuf(let schema) = model else { return false }
-        let bytes = Array(canonical.utf8)
-        return schema.proto3Field(sharing: { $0.lowercased().filter { $0 != "_" } }) != nil
-            || [") = inf", ") = -inf", ") = nan"].contains {
-                bytes.firstRange(of: Array($0.utf8)) != nil
-            }
-    }
-
     /// The Avro text with its references written out; nil for other formats, or if it nests too deeply.
     public func resolved(normalized: Bool) -> String? {
         guard case .avro(let schema) = model else { return nil }

@@ -46,7 +46,6 @@ import Testing
     private func backUp(
         _ records: [SnapshotRecord],
         at second: Int64,
-        maySplit: Bool = true,
         wrapper: NamedWrapper? = nil
     ) async throws -> BackupSummary {
         let earlier = try await repository.ids()
@@ -55,7 +54,6 @@ import Testing
             var uploader = KeyspaceUploader(
                 writer,
                 parent: parent,
-                maySplit: maySplit,
                 chunkBytes: 20_000
             )
             for bytes in file(of: records) { try await uploader.append(bytes) }
@@ -83,7 +81,6 @@ import Testing
 
     @Test func onlyASplitKeyspaceNeedsTheSecondFormat() async throws {
         #expect(try await backUp(versions(0..<10), at: 1).format == 1)
-        #expect(try await backUp(versions(0..<50), at: 2, maySplit: false).format == 1)
         #expect(try await backUp(versions(0..<50), at: 3).format == 2)
     }
 

@@ -31,11 +31,10 @@ private final class Owners: CoordinatorContext {
     private static let prefixes: [ByteSlice] = ["t", "b", "u", "c"]
 
     let commitLimits = CommitLimits(keys: 3, bytes: 1_000)
-    let largeCommitLimits: CommitLimits?
+    let largeCommitLimits: CommitLimits
     let entryBytesMax = 1 << 20
     let scripts = ScriptEngine()
     let isThrottled = false
-    let canRehearse = true
     let durablePrefixes: [ByteSlice] = []
     private(set) var ownership = CacheOwnership()
     private(set) var batchCount = 0
@@ -45,8 +44,8 @@ private final class Owners: CoordinatorContext {
     private(set) var stored: [CacheKey: ByteSlice] = [:]
     var unflushed: [CacheKey: ByteSlice] = [:]
 
-    init(keys: [String], largeKeys: Int?, fault: Fault) {
-        largeCommitLimits = largeKeys.map { CommitLimits(keys: $0, bytes: 1 << 20) }
+    init(keys: [String], largeKeys: Int, fault: Fault) {
+        largeCommitLimits = CommitLimits(keys: largeKeys, bytes: 1 << 20)
         self.fault = fault
         for number: UInt64 in 1...3 { _ = ownership.apply(.joined(NodeID(number))) }
         for key in keys { stored[CacheKey(ByteSlice(key))] = "old" }
@@ -94,7 +93,6 @@ private final class Owners: CoordinatorContext {
         sent.write(to: &writer)
         var reader = ByteReader(writer.slice)
         #expect((try? Batch(from: &reader)) == sent)
-        #expect(largeCommitLimits != nil || !sent.commitsAtOnce && sent.lock?.action != .prepare)
         if fault == .rejected(batchCount) { return .rejected }
         if fault == .lostRequest(batchCount) { return .unknown }
         let result = sent.lock?.action.executes == true ? execute(sent, on: node) : .done
@@ -161,7 +159,7 @@ private final class Owners: CoordinatorContext {
         let backedCount: Int
 
         /// Each of the three kinds of unit changes all eight keys.
-        init(_ layout: String, kind: Int, largeKeys: Int? = 100, fault: Owners.Fault) {
+        init(_ layout: String, kind: Int, largeKeys: Int = 100, fault: Owners.Fault) {
             let names = (0..<8).map { "\(Array(layout)[$0 % layout.count])\($0)" }
             let script = "for _, key in ipairs(KEYS) do redis.call('append', key, '+') end"
             let units: [[[String]]] = [
@@ -227,15 +225,6 @@ private final class Owners: CoordinatorContext {
         for kind in 0..<3 {
             let trial = Trial(layout, kind: kind, fault: .smallCommits)
             #expect(trial.reportedCount == 8 && trial.changedCount == 8, "unit \(kind)")
-        }
-    }
-
-    @Test(arguments: ["t", "tv", "tu"]) func olderOwnersGetNothingNew(layout: String) {
-        for kind in 0..<3 {
-            let clean = Trial(layout, kind: kind, largeKeys: nil, fault: .none)
-            #expect(clean.reportedCount == 8 && clean.changedCount == 8)
-            let trial = Trial(layout, kind: kind, largeKeys: nil, fault: .full(keyspace: 0))
-            #expect(trial.reportedCount ?? trial.changedCount == trial.changedCount, "unit \(kind)")
         }
     }
 

@@ -23,11 +23,10 @@ private final class Cluster: CoordinatorContext {
     private typealias Message = (node: Int, batch: Batch, reply: (BatchResult) -> Void)
 
     let commitLimits = CommitLimits(keys: 127, bytes: 1 << 20)
-    let largeCommitLimits: CommitLimits? = nil
+    let largeCommitLimits = CommitLimits(keys: 8_191, bytes: 4 << 20)
     let entryBytesMax = 1 << 20
     let scripts = ScriptEngine()
     var random: EvictionPolicy
-    var canRehearse = true
 
     /// The size of the batches and of their replies so far.
     private(set) var sentBytes = 0
@@ -331,17 +330,14 @@ private final class Cluster: CoordinatorContext {
         #expect(sums.count > 10 && sums.allSatisfy { $0 == 0 })
     }
 
-    @Test(arguments: [false, true]) func aLargeKeyIsCopiedOnlyForOlderOwners(
-        canRehearse: Bool
-    ) throws {
+    @Test func aLargeKeyIsNotCopied() throws {
         let cluster = Cluster(seed: 1, hasFaults: false)
-        cluster.canRehearse = canRehearse
         try cluster.run(["zadd", "board"] + (0..<2_000).flatMap { ["\($0)", "player\($0)"] })
         let formerBytes = cluster.sentBytes
         let script =
             "redis.call('zincrby', 'board', 9, 'player7') return redis.call('zrank', 'board', 'player7')"
         #expect(try cluster.run(["eval", script, "0"]) == [.integer(16)])
-        #expect((cluster.sentBytes - formerBytes < 2_000) == canRehearse)
+        #expect(cluster.sentBytes - formerBytes < 2_000)
         #expect(try cluster.run(["zscore", "board", "player7"]) == [.bulk("16")])
     }
 

@@ -314,14 +314,9 @@ import Testing
     /// The keyspace's own time has not advanced, as after a restart of an idle cluster.
     @Test func tokensExpireWhileTheKeyspacesTimeStandsStill() throws {
         let (node, client) = try Self.guarded()
-        let access = try #require(node.keyspace?.access)
-        let login = Login(try #require(access.user(named: "ann")).login)
-        let former = LoginToken(login: login, issuedAt: .groupTime(.zero))
-        let fields = [("token", former.text(signedBy: access.tokenKey))]
         let (ann, read) = (try Self.logIn(client, "ann", "a"), RangeRequest(key: "a"))
         node.memory.clock.milliseconds += 301_000
         #expect(Self.said(try client.call(.range, read, fields: ann)) == Self.ended)
-        #expect(Self.said(try client.call(.range, read, fields: fields)) == Self.ended)
     }
 
     /// Also those of an earlier time in which it was on.
@@ -358,7 +353,7 @@ import Testing
         let (node, client) = try Self.guarded()
         let access = try #require(node.keyspace?.access)
         for (later, status) in [(0 as UInt64, GRPCStatusCode.unauthenticated), (1, .ok)] {
-            let now = LoginToken.IssueTime.wallClock(node.memory.clock.milliseconds)
+            let now = node.memory.clock.milliseconds
             let token = LoginToken(login: Login(access.revision + later), issuedAt: now)
                 .text(signedBy: access.tokenKey)
             let fields = [("token", token)]
@@ -411,7 +406,7 @@ import Testing
 }
 
 @Suite struct LoginTokenTests {
-    private static let token = LoginToken(login: Login(12), issuedAt: .wallClock(1 << 40))
+    private static let token = LoginToken(login: Login(12), issuedAt: 1 << 40)
 
     @Test func itIsKnownByItsSignature() {
         let text = ByteSlice(Self.token.text(signedBy: "key"))
@@ -420,10 +415,8 @@ import Testing
         #expect(LoginToken(text, signedBy: "") == nil)
     }
 
-    @Test func theFormOfEarlierReleasesIsUnchanged() {
-        let token = LoginToken(login: Login(12), issuedAt: .groupTime(GroupTime(255)))
-        let text = token.text(signedBy: "key")
-        #expect(text.hasPrefix("c.ff.") && LoginToken(ByteSlice(text), signedBy: "key") == token)
+    @Test func itsFormIsPinned() {
+        #expect(Self.token.text(signedBy: "key").hasPrefix("c.w10000000000."))
     }
 
     @Test func whateverIsChangedItIsNone() {

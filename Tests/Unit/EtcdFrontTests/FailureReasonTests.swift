@@ -28,7 +28,7 @@ import Testing
             Errors.authenticationOff, Errors.authenticationFailed, Errors.throttled,
             Errors.unhealthy, Errors.votesMissing(in: 2), Errors.securityChanged, Errors.catchingUp,
             Errors.notCaughtUp, Errors.issuerUnavailable, Errors.keyspaceMoved, Errors.replicaLost,
-            Errors.noReplicaAvailable, Errors.removalLoses(["a"]), Errors.handoverNeedsUpgrade,
+            Errors.noReplicaAvailable, Errors.removalLoses(["a"]),
             Errors.removalRefused(of: NodeID(1), []),
             Errors.status(of: MetadataRefusal.notLearner(NodeID(1))),
             .tooLarge(2, limit: 1), .inflated(beyond: 1),

@@ -99,17 +99,6 @@ import Testing
         #expect([model.isHeld, model.has("a/2")] == [waits, waits])
     }
 
-    @Test(arguments: [true, false]) func anOlderNodeMayHaveGrantedAKeyThatIsFirst(
-        isFirst: Bool
-    ) throws {
-        var model = try Model([QueueRecipe(request, allNodesClaim: false)])
-        model.step(0, .cancelled)
-        try model.advance(0)
-        if isFirst { try model.unlock() }
-        try model.advance(0)
-        #expect(model.has("a/2") == isFirst)
-    }
-
     /// The release is proposed after its read, but reaches the leader only after the next Campaign.
     @Test(arguments: [EtcdMethod.unlock, .resign], [true, false])
     func aDelayedReleaseDeletesARenewedHoldOnlyIfItsClientWaits(

@@ -152,7 +152,7 @@ extension Broker {
         #expect(Client(broker, from: "10.0.0.1").isOpen)
     }
 
-    @Test func allSettingsFitButNotWithAnOlderNode() throws {
+    @Test func allSettingsFit() throws {
         var values: [String: String?] = [:]
         for setting in ClusterSetting.all {
             values[setting.name] = ClusterSettings().describe(setting, voters: 1).value
@@ -162,12 +162,6 @@ extension Broker {
             try broker.configure(values) == .none
                 && values.count <= ControllerLimits.topicSettingsMax - 5
         )
-        var record = try #require(broker.shard.metadata?.nodes.first)
-        record.level = .recovery
-        let older = Broker(isRegistered: false)
-        older.shard.propose(.nodeRegistered(record))
-        older.turn()
-        #expect(try older.configure(["transaction.max.timeout.ms": "1"]) == .unsupportedVersion)
     }
 
     /// All results but the last are those of Kafka 3.9's `SslPrincipalMapper`.

@@ -171,24 +171,6 @@ import Testing
         #expect(try described(.broker, "").mapValues(\.value) == ["log.retention.ms": "-1"])
     }
 
-    @Test func anOlderNodeBlocksSettingsButNotThrottles() throws {
-        var record = try #require(broker.shard.metadata?.nodes.first)
-        record.level = .placement
-        let fresh = Broker(isRegistered: false)
-        fresh.shard.propose(.nodeRegistered(record))
-        fresh.turn()
-        for (name, code) in [
-            ("num.partitions", KafkaErrorCode.unsupportedVersion),
-            ("leader.replication.throttled.rate", KafkaErrorCode.none),
-        ] {
-            let response: IncrementalAlterConfigsResponse = try Client(fresh).ask(
-                Self.request([name: "2"]),
-                version: 1
-            )
-            #expect(response.resources[0].errorCode == code)
-        }
-    }
-
     @Test func aLeaderWithStaleMetadataDeletesNothing() throws {
         let cluster = BrokerCluster()
         try cluster.prepareOrders(replicas: 1)

@@ -508,25 +508,4 @@ import Testing
         #expect(try acme.client.committedValues(of: "dead") == ["secret"])
         #expect(try rival.client.committedValues(of: "dead") == [])
     }
-
-    @Test func shareGroupsWaitForEveryNodeToSupportThem() throws {
-        let broker = Broker(isRegistered: false)
-        var old = NodeRecord(id: broker.shard.node, name: "old", peerAddress: "", clientURLs: [])
-        old.level = .dataMovement
-        broker.shard.propose(.nodeRegistered(old))
-        broker.shard.propose(.coordinatorsFounded)
-        broker.pass(milliseconds: 1_000)
-        let client = Client(broker)
-        let join = ShareGroupHeartbeatRequest(
-            groupID: "g",
-            memberID: "a",
-            subscribedTopicNames: ["jobs"]
-        )
-        #expect(
-            (try client.ask(join, version: 1) as ShareGroupHeartbeatResponse).errorCode
-                == .unsupportedVersion
-        )
-        #expect(try client.configure(["share.auto.offset.reset": "earliest"]) != .none)
-        #expect(try client.configure(["consumer.session.timeout.ms": "50000"]) == .none)
-    }
 }

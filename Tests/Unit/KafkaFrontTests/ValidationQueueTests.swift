@@ -53,23 +53,4 @@ import Testing
         for client in clients { client.runWorkers() }
         #expect(!broker.front.appender.shouldPauseProducers(of: .soleTenant))
     }
-
-    @Test func recompressionWaitsUntilAllNodesAreUpgraded() {
-        let broker = Broker(isRegistered: false)
-        var node = NodeRecord(id: broker.shard.node, name: "old", peerAddress: "", clientURLs: [])
-        node.level = .placement
-        broker.shard.propose(.nodeRegistered(node))
-        broker.turn()
-        let settings = [TopicSetting(name: "compression.type", value: "lz4")]
-        var validator: TopicSettingValidator {
-            let image = broker.shard.metadata ?? MetadataImage()
-            let permissions = Permissions(of: .anonymous, from: "", in: image.tenancy)
-            let caller = CallAuthority(permissions, host: "")
-            let node = broker.front.context.environment
-            return .init(context: OperationContext(image, caller, node, topics: nil))
-        }
-        #expect(validator.conflict(in: settings, replicas: 1)?.code == .invalidConfig)
-        broker.register()
-        #expect(validator.conflict(in: settings, replicas: 1) == nil)
-    }
 }

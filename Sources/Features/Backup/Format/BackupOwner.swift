@@ -3,7 +3,7 @@ public struct BackupOwner: Sendable, Equatable {
     /// The cluster ID in hexadecimal, which a cluster that is rebuilt under the same names has too.
     public let cluster: String
 
-    /// The cluster's random identity; nil below the feature level that assigns one.
+    /// The cluster's random identity.
     public let identity: String?
 
     public init(cluster: String, identity: String?) {

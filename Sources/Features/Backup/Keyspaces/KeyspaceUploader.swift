@@ -8,12 +8,11 @@ internal import MartletKeyspaceWire
 public struct KeyspaceUploader: Sendable {
     private enum Layout {
         case undecided(received: [ByteSlice])
-        case whole
         case split
     }
 
     private let chunkBytes: Int
-    private var layout: Layout
+    private var layout = Layout.undecided(received: [])
     private var position: Int64 = 0
     private var splitter = KeyspaceFileSplitter()
 
@@ -21,15 +20,12 @@ public struct KeyspaceUploader: Sendable {
     private var builder: ChunkBuilder
     private var versions: VersionRunBuilder
 
-    /// `maySplit` is false while a node may run a version that cannot read the result.
     public init(
         _ writer: BackupWriter,
         parent: BackupCatalog.Keyspace?,
-        maySplit: Bool,
         chunkBytes: Int = BackupLimits.chunkBytes
     ) {
         self.chunkBytes = chunkBytes
-        layout = maySplit ? .undecided(received: []) : .whole
         builder = ChunkBuilder(writer, comparesContent: true, chunkBytes: chunkBytes)
         versions = VersionRunBuilder(
             writer,
@@ -47,7 +43,6 @@ public struct KeyspaceUploader: Sendable {
         case .undecided(let received):
             layout = .split
             for piece in received + [bytes] { try await split(piece) }
-        case .whole: try await builder.append(bytes, upTo: position)
         case .split: try await split(bytes)
         }
     }
@@ -57,7 +52,6 @@ public struct KeyspaceUploader: Sendable {
         switch layout {
         case .undecided(let received):
             try await builder.append(ByteSlices(received).joined, upTo: position)
-        case .whole: break
         case .split:
             try splitter.finish()
             try await versions.finish()

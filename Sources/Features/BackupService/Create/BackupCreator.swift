@@ -184,11 +184,7 @@ struct BackupCreator: Sendable {
                 {
                     return .dropped
                 }
-                var uploader = KeyspaceUploader(
-                    writer,
-                    parent: parents[keyspace.name],
-                    maySplit: image?.level ?? .first >= .valueFiles
-                )
+                var uploader = KeyspaceUploader(writer, parent: parents[keyspace.name])
                 let isRead = try await cluster.snapshot(of: keyspace.name, in: tenant.id) {
                     try await uploader.append($0)
                 }

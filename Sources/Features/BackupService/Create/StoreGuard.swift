@@ -16,8 +16,6 @@ struct StoreGuard {
     /// Throws if the store is not the one that was at its location before; returns notes on a new location.
     func verify() async throws -> [String] {
         let image = try await cluster.metadata()
-        // Older nodes would neither hide the setting nor keep it.
-        guard image.identity != nil else { return try checkMount() }
         var id = KnownStores(image.clusterSettings.byName).identity(of: repository)
         var notes: [String] = []
         if id == nil {

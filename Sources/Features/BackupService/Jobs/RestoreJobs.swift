@@ -86,10 +86,7 @@ public struct RestoreJobs: Sendable {
         isNew: Bool,
         from host: String
     ) async throws -> BackupJob {
-        // Older nodes would neither hide the record nor the marks on topics.
-        let isRecorded =
-            try await cluster.metadata().level ?? .first >= .integrity
-            && record.request.dryRun != true
+        let isRecorded = record.request.dryRun != true
         let (saved, signal) = AsyncStream.makeStream(of: Never.self)
         try await jobs.runner.start(job, isScheduled: false, in: jobs.jobStore()) {
             do {
@@ -97,7 +94,7 @@ public struct RestoreJobs: Sendable {
                 if isRecorded { try await admit(record) }
             }
             do {
-                try await run(job, record, isRecorded: isRecorded, from: host)
+                try await run(job, record, from: host)
             } catch {
                 if isRecorded, isNew, !Task.isCancelled {
                     try? await forget { $0.job == record.job && !$0.hasBegun }
@@ -113,12 +110,7 @@ public struct RestoreJobs: Sendable {
         return await reconcile([started]).first { $0.id == started.id } ?? started
     }
 
-    private func run(
-        _ job: JobProgress,
-        _ record: RestoreRecord,
-        isRecorded: Bool,
-        from host: String
-    ) async throws {
+    private func run(_ job: JobProgress, _ record: RestoreRecord, from host: String) async throws {
         let options = jobs.options
         try? await QuotaReverter(jobs: jobs).revert()
         try await jobs.recording("RestoreBackup", job, from: host) { cluster in
@@ -131,7 +123,6 @@ public struct RestoreJobs: Sendable {
                         wrapper: options.keys
                     ),
                     record: record,
-                    isRecorded: isRecorded,
                     job: job,
                     acceptsTokens: options.acceptsTokens
                 ).run()

@@ -212,15 +212,11 @@ struct KeyspaceRestorer: Sendable {
 
     private func checkNotMirrored(in image: MetadataImage) async throws {
         let id = try image.tenant(for: tenant).id
-        let mayKeepRevisions = image.level ?? .first >= .isolation
-        guard isReplacement || mayKeepRevisions else { return }
         let isMirrored = try await cluster.retrying {
             let api = try await cluster.keyspace(keyspace.name, in: id)
             // A copy that keeps revisions has no checkpoint key, and can look unused.
-            if mayKeepRevisions {
-                let state = try await api.call(ImportKeyspaceRequest(mirror: MirrorUpdate()))
-                if !state.mirrorCheckpoint.isEmpty, !state.isPromoted { return true }
-            }
+            let state = try await api.call(ImportKeyspaceRequest(mirror: MirrorUpdate()))
+            if !state.mirrorCheckpoint.isEmpty, !state.isPromoted { return true }
             guard isReplacement else { return false }
             return try await !api.call(RangeRequest(key: Self.mirrorCheckpoint)).kvs.isEmpty
         }

@@ -13,14 +13,9 @@ struct QuotaHeadroom: Sendable {
     let restorer: Restorer
     let tenant: BackupCatalog.Tenant
 
-    /// Older nodes would neither hide the record of a raise nor undo it.
-    static func isAvailable(in image: MetadataImage) -> Bool { image.level ?? .first >= .isolation }
-
     func during(_ body: () async throws -> Void) async throws {
         let image = try await restorer.cluster.metadata()
-        guard Self.isAvailable(in: image), let record = image.tenancy[name: tenant.name] else {
-            return try await body()
-        }
+        guard let record = image.tenancy[name: tenant.name] else { return try await body() }
         let partitions = tenant.topics.reduce(0) { $0 + $1.partitions.count }
         // A keyspace that is replaced has a copy on its way to the trash.
         let keyspaces = tenant.keyspaces.count {

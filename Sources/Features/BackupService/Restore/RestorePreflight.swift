@@ -77,23 +77,6 @@ struct RestorePreflight {
                     "create an admin with 'martlet user create NAME', and run 'martlet cluster secure --admin NAME --user NAME'"
             )
         }
-        guard request.replace != true || image.level ?? .first >= .recovery else {
-            throw CLIError(
-                failure: "the cluster cannot restore in place yet",
-                cause: "that needs feature level \(FeatureLevel.recovery), on every node",
-                fix: "finish the upgrade: martlet cluster upgrade finalize"
-            )
-        }
-        guard
-            image.level ?? .first >= .scale
-                || plan.catalog.tenants.allSatisfy({ $0.durablePrefixes == nil })
-        else {
-            throw CLIError(
-                failure: "the cluster cannot restore durable prefixes yet",
-                cause: "they need feature level \(FeatureLevel.scale), on every node",
-                fix: "finish the upgrade: martlet cluster upgrade finalize"
-            )
-        }
         guard !plan.includesAccess else { return }
         for tenant in plan.catalog.tenants { _ = try image.tenant(for: tenant) }
     }

@@ -18,9 +18,8 @@ struct Restorer: Sendable {
     let cluster: ClusterAccess
     let reader: BackupReader
 
-    /// As it was when this attempt began; the cluster has it only if it `isRecorded`.
+    /// As it was when this attempt began; the cluster does not store that of a dry run.
     let record: RestoreRecord
-    let isRecorded: Bool
     let job: JobProgress
     let acceptsTokens: Bool
     let report = RestoreReport()
@@ -41,7 +40,7 @@ struct Restorer: Sendable {
             job.plan((tenant.durablePrefixes ?? []).map { tenant.item($0) } + tenant.items)
         }
         if !isDryRun { job.begin("restoring", bytes: reader.size(of: plan.chunks)) }
-        if isRecorded, plan.includesAccess || !job.job.resources.isEmpty {
+        if !isDryRun, plan.includesAccess || !job.job.resources.isEmpty {
             var begun = record
             begun.hasBegun = true
             try await cluster.setHidden(
@@ -50,7 +49,7 @@ struct Restorer: Sendable {
                 check: checkOwnership
             )
         }
-        try await pauseDeletion(for: plan, at: preflight.image.level ?? .first)
+        try await pauseDeletion(for: plan)
         try await SettingsRestorer(self).restore(ofCluster: plan.catalog.settings)
         for tenant in plan.catalog.tenants {
             try await report.attempt("tenant \(tenant.name)") {
@@ -67,7 +66,7 @@ struct Restorer: Sendable {
 
     /// Stops an attempt whose node only seemed lost, before it deletes what its successor has restored.
     func checkOwnership(in image: MetadataImage) throws(CLIError) {
-        guard isRecorded else { return }
+        guard !isDryRun else { return }
         let current = image.restore(record.job)
         guard current?.started == record.started, current?.node == record.node else {
             throw .restoreSuperseded
@@ -105,9 +104,7 @@ struct Restorer: Sendable {
         guard !request.isRenaming, SystemKeyspaceName(rawValue: keyspace.name) == nil else {
             return false
         }
-        return isOwnBackup(in: image)
-            || image.level ?? .first >= .integrity
-                && image.marking(restored: tenant.item(keyspace)).isEmpty
+        return isOwnBackup(in: image) || image.marking(restored: tenant.item(keyspace)).isEmpty
     }
 
     /// Records for `rewinds` that a keyspace of another cluster now issues revisions here.
@@ -124,7 +121,7 @@ struct Restorer: Sendable {
 
     /// Marks topics, by their stored names, as this job's before they are opened to producers.
     func mark(topics names: [String]) async throws {
-        guard isRecorded else { return }
+        guard !isDryRun else { return }
         let mark = TopicSetting(name: InternalSetting.restoredBy, value: record.job)
         for start in stride(from: 0, to: names.count, by: Self.marksPerRound) {
             try await cluster.commit(mark.name) { image in
@@ -236,14 +233,8 @@ struct Restorer: Sendable {
     }
 
     /// Each topic gets a pause of its own when it is created.
-    private func pauseDeletion(for plan: RestorePlan, at level: FeatureLevel) async throws {
+    private func pauseDeletion(for plan: RestorePlan) async throws {
         guard plan.catalog.tenants.contains(where: { !$0.topics.isEmpty }) else { return }
-        guard level >= .recovery else {
-            return job.note(
-                "retention applies to the restored records at once, because the cluster's upgrade "
-                    + "is unfinished; --set retention.ms=-1 keeps them"
-            )
-        }
         let isWhole = plan.includesAccess && request.tenant == nil
         if isWhole, !isDryRun { try await cluster.pauseDeletion(of: nil) }
         job.note(

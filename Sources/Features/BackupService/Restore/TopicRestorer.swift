@@ -43,7 +43,7 @@ struct TopicRestorer: Sendable {
     func rejectedItems(of plan: RestorePlan, in image: MetadataImage) async throws -> Set<String> {
         let existing = image.tenancy[name: tenant.name]
         let owner = existing ?? image.tenancy.defaultTenant
-        let quota = QuotaHeadroom.isAvailable(in: image) ? owner.quotas[.partitions] : nil
+        let quota = owner.quotas[.partitions]
         let used = image.partitionCount(of: owner)
         let accepted = try await cluster.withStreams(in: owner.id) { kafka in
             let conflicts = try await conflictsOfReplacedTopics(kafka)
@@ -123,7 +123,6 @@ struct TopicRestorer: Sendable {
             } else {
                 try await createOrResume(topic, kafka)
             }
-            guard image.level ?? .first >= .recovery else { return }
             try await cluster.pauseDeletion(of: tenant.qualify(topic.name))
         }
         let current = try await cluster.metadata()

@@ -51,7 +51,7 @@ public struct Batch: Sendable, Equatable {
         /// Let the lock expire, because the transaction may have been applied in part.
         case abandon
 
-        /// Flush the operations' keys, and check their keyspace's room; it needs feature level 15.
+        /// Flush the operations' keys, and check their keyspace's room.
         case prepare
 
         public var executes: Bool {
@@ -73,17 +73,13 @@ public struct Batch: Sendable, Equatable {
     /// Present if the batch is a step of a `Coordinator`.
     public var lock: Lock?
 
-    /// Present if the batch is for the leader of a durable prefix's partition; it needs feature level 15.
+    /// Present if the batch is for the leader of a durable prefix's partition.
     public var durable: DurableStep?
 
     /// Whether no ACL restricts the caller, so that its scripts may use undeclared keys at the owner.
-    ///
-    /// Nodes below feature level 15 reject such a batch.
     public var isUnrestricted = false
 
     /// Whether a unit writes several keys, so that no write may be delayed, and a commit may be large.
-    ///
-    /// Nodes below feature level 15 reject such a batch.
     public var commitsAtOnce = false
     public var tenant: TenantID
     public var version: RESPVersion

@@ -210,8 +210,8 @@ public enum Command: UInt8, Sendable, CaseIterable {
     /// Whether the command works on hashes, sets, sorted sets or lists.
     public var isOnCollection: Bool { valueType != .string }
 
-    /// Whether nodes below the feature level `isolation` lack the command.
-    public var needsIsolationLevel: Bool {
+    /// Whether the work may far exceed what the request's size suggests.
+    public var mayTakeLong: Bool {
         switch self {
         case .msetnx, .hrandfield, .rename, .renamenx, .copy, .eval, .evalsha, .evalRO, .evalshaRO,
             .script, .exportkey, .importkey, .partscript, .partcount, .partclear, .rehearsekey,

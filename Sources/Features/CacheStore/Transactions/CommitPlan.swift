@@ -31,7 +31,7 @@ public struct CommitLimits: Sendable {
 /// Divides a unit's backed operations among as few commits as possible (docs/design/cache.md).
 ///
 /// One owner commits all operations of a keyspace *jointly* if they fit. That needs a unit that writes
-/// several keys, and feature level 15; otherwise only those of a write-through prefix are joined.
+/// several keys; otherwise only those of a write-through prefix are joined.
 struct CommitPlan {
     /// Its first `guardCount` operations check that no etcd client has changed what was read.
     private(set) var commits = Exchange()

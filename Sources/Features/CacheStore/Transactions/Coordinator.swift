@@ -9,16 +9,13 @@ public protocol CoordinatorContext {
     var ownership: CacheOwnership { get }
     var commitLimits: CommitLimits { get }
 
-    /// The limits of a batch that `commitsAtOnce`; nil unless all owners know such batches.
-    var largeCommitLimits: CommitLimits? { get }
+    /// The limits of a batch that `commitsAtOnce`.
+    var largeCommitLimits: CommitLimits { get }
     var entryBytesMax: Int { get }
     var scripts: ScriptEngine { get }
 
     /// Whether the tenant has used up its share of this node's time.
     var isThrottled: Bool { get }
-
-    /// Whether all owners know `rehearsekey`, `amendkey` and the limit of `exportkey`.
-    var canRehearse: Bool { get }
 
     /// The prefixes whose keys are out of the unit's reach.
     var durablePrefixes: [ByteSlice] { get }

@@ -85,7 +85,7 @@ final class FetchedKeys {
                 reads += [Operation(.keyversion, key), Operation(.exportkey, key)]
             } else if need == .presence {
                 reads.append(Operation(.exists, key))
-            } else if need == .copyIfSmall, context.canRehearse {
+            } else if need == .copyIfSmall {
                 reads.append(Operation(.exportkey, key, Self.smallBytesMax))
             } else {
                 reads.append(Operation(.exportkey, key))

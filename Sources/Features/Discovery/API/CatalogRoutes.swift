@@ -74,11 +74,6 @@ struct CatalogRoutes: APIRoutes {
             bytesMax: Limits.instanceBytesMax
         )
         let instance = try Validation.validated(body.instance(id: request.path("id")))
-        try Validation.requireSupport(
-            address: instance.address,
-            labels: [instance.labels],
-            at: caller.metadata.level
-        )
         try Validation.check(body.ttlSeconds, in: InstanceRegistration.ttlSeconds, "ttl_seconds")
         if let session = body.session { try Validation.checkValue(session, "session") }
         try await store.register(
@@ -126,8 +121,6 @@ struct CatalogRoutes: APIRoutes {
         let expected = try request.integer("if_revision", in: 0...APILimits.integerMax)
         let policy = try await request.body(ServicePolicy.self, bytesMax: Limits.policyBytesMax)
         try Validation.check(policy)
-        let subsets = policy.split + policy.routes.flatMap { $0.split ?? [] }
-        try Validation.requireSupport(labels: subsets.map(\.labels), at: caller.metadata.level)
         var plan = LossPlan("replace the policy of service \(store.service)")
         let old = try await catalogs.current(for: caller).view.services[store.service]?.policy.mtls
         if let old,

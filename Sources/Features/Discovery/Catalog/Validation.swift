@@ -37,25 +37,6 @@ enum Validation {
         return instance
     }
 
-    /// Nodes of earlier levels take host names, and label values unlike a zone's, for damaged entries.
-    static func requireSupport(
-        address: String? = nil,
-        labels: [[String: String]],
-        at level: FeatureLevel?
-    ) throws(APIError) {
-        guard level ?? .first < .isolation else { return }
-        let until =
-            " until the cluster is upgraded to feature level \(FeatureLevel.isolation.number)"
-        if let address {
-            try require(IPAddress(address) != nil, "address", "be an IP address" + until)
-        }
-        try require(
-            labels.flatMap(\.values).allSatisfy(isSimple),
-            "label values",
-            "have " + valueRule + until
-        )
-    }
-
     private static func canonical(address given: String) throws(APIError) -> String {
         if let address = IPAddress(given) {
             let rule = "be one that clients can connect to, not \(address.text)"

@@ -48,8 +48,6 @@ struct Registration {
         if view.schemas[new.id] == nil {
             let stored = id == nil ? candidate.appended(as: new.version) : candidate.stored
             change.added = (new.id, stored)
-            if candidate.schema.needsCurrentProtoc { change.newFeature = "This Protobuf syntax" }
-            if stored.metadata != nil { change.newFeature = "Metadata" }
         }
         try checkLimits(of: change, in: view)
         return Plan(value: new, change: change)

@@ -14,9 +14,6 @@ struct RegistryChange {
     /// Whether it deletes versions, which a tenant may do above its storage quota.
     var isDeletion = false
 
-    /// What it stores that nodes below `FeatureLevel.isolation` would drop or could not parse.
-    var newFeature: String?
-
     /// What the audit log records.
     let action: String
     let resource: String

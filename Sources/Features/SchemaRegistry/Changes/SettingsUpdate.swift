@@ -17,9 +17,7 @@ struct SettingsUpdate {
         settings.normalize = normalize ?? settings.normalize
         settings.validateNewSchemas = validateNewSchemas ?? settings.validateNewSchemas
         let level = settings.compatibility.map { " compatibility \($0.rawValue)" } ?? ""
-        var planned = try change(to: settings, "AlterSchemaConfig", detail: level, in: view)
-        if validateNewSchemas != nil { planned?.newFeature = "validateNewSchemas" }
-        return planned
+        return try change(to: settings, "AlterSchemaConfig", detail: level, in: view)
     }
 
     func planConfigRemoval(in view: RegistryView) throws(RegistryError) -> RegistryChange? {

@@ -93,7 +93,6 @@ enum ExportRoutes {
             if !prefix.mode.hasKeyspace { prefix.keyspace = nil }
             return prefix
         }
-        // Older versions reject the field.
         tenant.cachePrefixes = prefixes.isEmpty ? nil : prefixes
         return tenant
     }

@@ -156,12 +156,6 @@ struct LoginRoutes: Sendable {
             throw APIError(.invalidRequest, "name the user whose connections to close")
         }
         let image = try await caller.refreshed().metadata
-        guard image.level ?? .first >= .isolation else {
-            throw APIError(
-                .conflict,
-                "this needs feature level \(FeatureLevel.isolation.number): finish the upgrade"
-            )
-        }
         var query = ConnectionQuery(tenant: tenant.id, user: user ?? "", closes: closes)
         query.keyspace = try request["keyspace"].map { try keyspace($0, of: tenant, in: image) }
         if closes {

@@ -135,7 +135,6 @@ struct PrefixChange: Sendable {
     /// Fails as the change would; a plan of `apply` may create the keyspace, or change the limits, first.
     func check(ignoresKeyspace: Bool = false, ignoresLimits: Bool = false) async throws {
         if let rule, rule.mode != .durable { try await authorize(backing: rule, ignoresKeyspace) }
-        if rule?.mode == .durable { try require(.scale, "a durable prefix needs") }
         try await dropped?.checkDeletion()
         if isRestore { try await partitions?.restore(isDryRun: true) }
         guard !ignoresLimits else { return }
@@ -223,7 +222,6 @@ struct PrefixChange: Sendable {
         where stored.isOwn {
             try caller.require(operation, .keyspace(rule.keyspace), as: "keyspace \(rule.keyspace)")
         }
-        if rule.compacts || rule.clears { try require(.isolation, "compact and clearable need") }
         guard !ignoresKeyspace else { return }
         let peer = SessionPeer(host: caller.host, isLoopback: false)
         let client =
@@ -233,11 +231,6 @@ struct PrefixChange: Sendable {
         try await client.keyspace(rule.keyspace).call(
             RangeRequest(key: KeyspaceCalls.fenceKey, countOnly: true)
         )
-    }
-
-    private func require(_ level: FeatureLevel, _ subject: String) throws(APIError) {
-        guard caller.metadata.level ?? .first < level else { return }
-        throw APIError(.conflict, "\(subject) feature level \(level.number): finish the upgrade")
     }
 }
 

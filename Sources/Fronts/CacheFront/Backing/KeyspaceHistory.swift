@@ -12,7 +12,7 @@ struct KeyspaceHistory: Sendable {
 
     private let group: GroupID
 
-    /// Empty while it is unknown, as below the feature level `recovery`.
+    /// Empty while it is unknown.
     private let identity: String
     private let revision: Int64
 

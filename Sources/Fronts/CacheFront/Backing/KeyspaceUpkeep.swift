@@ -86,9 +86,7 @@ actor KeyspaceUpkeep {
             }
             sinceSweep.intervals += 1
             let isOverdue = sinceSweep.intervals >= Self.sweepIntervalsMax
-            // Nodes of earlier levels do not avoid retired leases.
-            guard sinceSweep.writes >= (isOverdue ? 1 : max(Self.sweepWritesMin, sweepCost)),
-                let level = await local.metadata()?.level, level >= .isolation
+            guard sinceSweep.writes >= (isOverdue ? 1 : max(Self.sweepWritesMin, sweepCost))
             else { continue }
             try? await sweepLeases(backing.keyspace())
         }

@@ -18,7 +18,7 @@ enum CacheMessage: PeerMessage, Equatable, Sendable {
         case reset
     }
 
-    /// `shard` is the one that opened the link; it is zero below the feature level `isolation`.
+    /// `shard` is the one that opened the link.
     case link(UInt64, LinkMessage, shard: UInt8)
 
     /// A new owner asks for a `released` message.
@@ -30,7 +30,7 @@ enum CacheMessage: PeerMessage, Equatable, Sendable {
     /// The sender is a member that cannot renew its lease, and asks to be removed.
     case leaseLost
 
-    /// A node that is about to join asks for an `EarlyFlush`; from the feature level `scale`.
+    /// A node that is about to join asks for an `EarlyFlush`.
     case flushWanted
 
     /// The sender's `EarlyFlush` has finished.

@@ -180,15 +180,14 @@ final class OwnershipKeeper {
         let wantsPartitions =
             node.settings.holdsPartitions && removal == nil
             && node.state.read { $0.stage != .leaving }
-        guard wantsPartitions != isMember, cluster.commonLevel >= .services,
-            cluster.image.member(shard.node) != nil
-        else { return [] }
+        guard wantsPartitions != isMember, cluster.image.member(shard.node) != nil else {
+            return []
+        }
         if isMember {
             if let removal, !hasFlushed(for: removal) { return [] }
             return [.left(shard.node)]
         }
-        if cluster.commonLevel >= .scale, !askMembersToFlush() { return [] }
-        return [.joined(shard.node)]
+        return askMembersToFlush() ? [.joined(shard.node)] : []
     }
 
     /// Only a forced removal gives up the writes that cannot be flushed.

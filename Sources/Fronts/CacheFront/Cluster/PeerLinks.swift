@@ -177,11 +177,6 @@ final class PeerLinks {
         guard let link = inbound[origin], link.id == id else { return }
         var writer = ByteWriter(capacity: 64)
         writer.varint(number)
-        var result = result
-        // Older nodes cannot decode a surcharge.
-        if result.surcharge != .zero, (context.shard.metadata?.level ?? .first) < .isolation {
-            result.surcharge = .zero
-        }
         result.write(to: &writer)
         link.stream.send(writer.slice)
     }

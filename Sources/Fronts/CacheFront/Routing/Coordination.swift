@@ -9,16 +9,12 @@ internal import MartletSessions
 final class Coordination {
     /// One session's view of the cluster.
     final class Context: CoordinatorContext {
-        let canRehearse: Bool
-        let largeCommitLimits: CommitLimits?
         private let node: CacheNode
         private let routing: Routing
         private let access: SessionAccess
         private var lease: BudgetLease?
 
         init(on front: CacheFront, routing: Routing, access: SessionAccess) {
-            canRehearse = front.hasScaleLevel
-            largeCommitLimits = front.hasScaleLevel ? front.node.largeCommitLimits : nil
             node = front.node
             self.routing = routing
             self.access = access
@@ -26,6 +22,7 @@ final class Coordination {
 
         var ownership: CacheOwnership { routing.ownership }
         var commitLimits: CommitLimits { node.commitLimits }
+        var largeCommitLimits: CommitLimits { node.largeCommitLimits }
         var entryBytesMax: Int { node.settings.memoryBytes / 2 }
         var scripts: ScriptEngine { node.scripts }
         var durablePrefixes: [ByteSlice] { routing.rules.durable.map(\.prefix.bytes) }

@@ -47,8 +47,6 @@ struct Dispatch {
         /// Each step stands alone.
         case byStep
 
-        /// The volatile steps of each node are atomic, and the others stand alone.
-        case byVolatileSite
         case coordinated
     }
 
@@ -57,8 +55,6 @@ struct Dispatch {
     private let routing: Routing
     private let access: SessionAccess
     private let limits: CommitLimits
-    private let hasIsolationLevel: Bool
-    private let hasScaleLevel: Bool
 
     /// Whether owners may let the round's scripts use undeclared keys.
     private let isUnrestricted: Bool
@@ -72,9 +68,7 @@ struct Dispatch {
         self.routing = routing
         self.access = access
         limits = front.node.commitLimits
-        hasIsolationLevel = front.hasIsolationLevel
-        hasScaleLevel = front.hasScaleLevel
-        isUnrestricted = round.hasScripts && access.isUnrestricted && hasScaleLevel
+        isUnrestricted = round.hasScripts && access.isUnrestricted
         let durable = DurableRouter(round: round, rules: routing.rules, access: access)
         var pending = durable.answerIdleListings(among: round.unansweredSteps())[...]
         var scriptSite: Site?
@@ -93,7 +87,7 @@ struct Dispatch {
                 }
                 sites.removeAll(keepingCapacity: true)
                 for index in unit { sites.append(try authorizedSite(of: round.steps[index])) }
-                let mode = try mode(of: unit)
+                let mode = mode(of: unit)
                 try authorizeClearing(in: unit)
                 try authorizeDurableClearing(after: unit, by: durable)
                 if let scriptSite, sites.contains(where: { $0 != scriptSite }) { return }
@@ -146,9 +140,6 @@ struct Dispatch {
 
     private func authorizedSite(of step: Round.Step) throws(CommandError) -> Site? {
         let (command, target) = (step.command, step.command.signature.target)
-        guard hasIsolationLevel || !command.needsIsolationLevel && step.database == 0 else {
-            throw .needsIsolationLevel
-        }
         guard target == .script || target == .compound else {
             let key = step.key.map { round.bytes[$0] }
             let site = routing.site(of: key, in: step.database, partition: step.partition)
@@ -161,9 +152,6 @@ struct Dispatch {
                 )
             {
                 throw denial
-            }
-            if command == .keyversion, site.prefix != nil, !hasIsolationLevel {
-                throw .needsIsolationLevel
             }
             return site
         }
@@ -240,7 +228,7 @@ struct Dispatch {
         return written.contains { $0 != written[0] }
     }
 
-    private func mode(of unit: ArraySlice<Int>) throws(CommandError) -> Mode {
+    private func mode(of unit: ArraySlice<Int>) -> Mode {
         let first = unit[unit.startIndex]
         if !round.isTransaction, case let command = round.steps[first].command {
             if command == .partkeys || command == .keyversion { return .byStep }
@@ -248,10 +236,6 @@ struct Dispatch {
             if command.signature.target == .partition { return .bySite }
         }
         let site = sites.allSatisfy { $0 == sites[0] } ? sites[0] : nil
-        guard hasIsolationLevel else {
-            if round.hasChecks, site == nil { throw .watchAcrossNodes }
-            return round.isTransaction ? .bySite : .byVolatileSite
-        }
         guard let site, !round.stepsNeedingKeys.contains(first) else { return .coordinated }
         // If an owner rolled a script back, that would count as a change of the watched keys.
         if round.hasChecks, round.hasScripts { return .coordinated }
@@ -272,9 +256,9 @@ struct Dispatch {
             mode == .coordinated ? .coordinator : $0.map(Route.site) ?? .coordinator
         }
         add(unit, to: routes, as: mode)
-        guard hasScaleLevel, case .site(let site) = routes[0], site.prefix != nil,
-            writesSeveralKeys(unit)
-        else { return }
+        guard case .site(let site) = routes[0], site.prefix != nil, writesSeveralKeys(unit) else {
+            return
+        }
         let index = group(of: routes[0])
         groups[index].commitsAtOnce = true
     }
@@ -285,8 +269,7 @@ struct Dispatch {
         for (index, route) in zip(unit, routes) {
             let (step, group) = (round.steps[index], group(of: route))
             let isBacked = if case .site(let site) = route { site.prefix != nil } else { false }
-            let standsAlone = mode == .byStep || mode == .byVolatileSite && isBacked
-            if groups[group].lastUnit == unit.startIndex, !standsAlone {
+            if groups[group].lastUnit == unit.startIndex, mode != .byStep {
                 groups[group].units[groups[group].units.count - 1] += 1
             } else {
                 // A keyspace's transactions are small, so more would only be sent again.
@@ -364,12 +347,6 @@ extension CommandError {
         "CLUSTERDOWN this node is not in contact with a majority; the command was not executed"
     )
     static let noMembers = CommandError(
-        "CLUSTERDOWN no node holds the cache: it needs --resp, and feature level 10 on all nodes"
-    )
-    static let needsIsolationLevel = CommandError(
-        "ERR this command or database needs feature level 13: finish upgrading all nodes"
-    )
-    static let watchAcrossNodes = CommandError(
-        "CROSSSLOT until all nodes are upgraded, WATCH needs volatile keys with the same hash tag, such as {user1}"
+        "CLUSTERDOWN no node holds the cache: it needs --resp"
     )
 }

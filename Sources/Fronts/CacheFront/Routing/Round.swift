@@ -74,8 +74,6 @@ final class Round {
     /// Whether the round is a transaction that its watched keys have not stopped.
     private(set) var isCommitted = false
 
-    /// Whether the nodes know more than database 0.
-    private let hasDatabases: Bool
     private(set) var steps: [Step] = []
     private var requests = RESPWriter()
     private var calls: [Call] = []
@@ -95,10 +93,7 @@ final class Round {
     /// Gets `isFlushed` when the round ends, even if its client has left before the reply.
     var reportFlush: ((Bool) -> Void)?
 
-    init(isTransaction: Bool = false, hasDatabases: Bool) {
-        self.isTransaction = isTransaction
-        self.hasDatabases = hasDatabases
-    }
+    init(isTransaction: Bool = false) { self.isTransaction = isTransaction }
 
     deinit { reportFlush?(isFlushed) }
 
@@ -348,13 +343,13 @@ final class Round {
                 request.count == 1
                     || request.count == 2 && ["sync", "async"].contains(request.keyword(1))
             else { throw .syntax }
-            let part: Command = command == .flushdb && hasDatabases ? .partclear : .partflush
+            let part: Command = command == .flushdb ? .partclear : .partflush
             for partition in all { addStep(part, partition: partition) }
             addStep(part, listing: .clear(isAllDatabases: part == .partflush))
             hasFlush = true
             return .ok
         default:
-            let part: Command = command == .dbsize && hasDatabases ? .partcount : .partusage
+            let part: Command = command == .dbsize ? .partcount : .partusage
             for partition in all { addStep(part, partition: partition) }
             if command == .dbsize { addStep(part, listing: .count) }
             return command == .dbsize ? .keyCount : .array

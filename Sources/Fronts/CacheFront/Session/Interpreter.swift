@@ -165,7 +165,7 @@ final class Interpreter {
     /// Executes some of the plain commands that follow a handled request, if the burst has been admitted.
     func executePlainCommands(from parser: inout RequestParser) {
         guard round == nil, !transaction.isOpen, access.isAdmittedForBurst, let routing,
-            let meter = client.meter, front.hasIsolationLevel
+            let meter = client.meter
         else { return }
         let (front, access, store) = (front, access, front.view)
         let formerBytes = store.generatedBytes
@@ -247,7 +247,7 @@ final class Interpreter {
         if mayCompile, isAdmitted, node.mustWait(access.identity.tenant, at: now) {
             return (sealRound() ? .proceeded : .sleeps, false)
         }
-        if command.needsIsolationLevel { mayHaveTakenLong = true }
+        if command.mayTakeLong { mayHaveTakenLong = true }
         let transfer: Transfer =
             needs.contains(.write)
             ? .write(byteCount: request.byteCount) : needs.isEmpty ? .none : .read
@@ -322,7 +322,7 @@ final class Interpreter {
     /// Adds a command to the open transaction, or else to the round.
     private func collect(isLast: Bool = false, _ add: (Round) -> Void) throws(CommandError) {
         guard !transaction.isOpen else { return try enqueue(add) }
-        let round = round ?? Round(hasDatabases: front.hasIsolationLevel)
+        let round = round ?? Round()
         (self.round, round.database) = (round, client.database)
         add(round)
         if round.isFull || isLast { round.phase = .ready }
@@ -334,9 +334,7 @@ final class Interpreter {
         _ request: Request,
         _ needs: Command.Access
     ) -> Bool {
-        guard let routing,
-            !command.needsIsolationLevel && client.database == 0 || front.hasIsolationLevel
-        else { return false }
+        guard let routing else { return false }
         let (key, tenant, now) = (
             CacheKey(request[1], database: client.database), access.identity.tenant, now
         )
@@ -369,7 +367,7 @@ final class Interpreter {
     /// Runs a script on this node's keys, unless it needs another node, a keyspace or a coordinator.
     private func runHere(_ script: Script, _ command: Command, _ request: Request) -> ScriptAttempt
     {
-        guard let routing, front.hasIsolationLevel, routing.rules.durableIndex(of: .empty) == nil,
+        guard let routing, routing.rules.durableIndex(of: .empty) == nil,
             let operation = Operation(command, request, database: client.database)
         else { return .notStarted }
         let attempt = node.state.withLock { state in
@@ -404,7 +402,7 @@ final class Interpreter {
             // The next burst establishes who the client is.
             return .sleeps
         case .multi:
-            try transaction.begin(in: client.database, hasDatabases: front.hasIsolationLevel)
+            try transaction.begin(in: client.database)
         case .discard: try transaction.discard()
         case .exec:
             round = try transaction.commit()

@@ -21,11 +21,11 @@ struct Transaction {
     /// Nil outside a transaction, and in one that has failed.
     var queue: Round? { if case .queuing(let round) = state { round } else { nil } }
 
-    mutating func begin(in database: UInt8, hasDatabases: Bool) throws(CommandError) {
+    mutating func begin(in database: UInt8) throws(CommandError) {
         guard !isOpen else {
             throw CommandError("ERR Command 'multi' not allowed inside a transaction")
         }
-        let round = Round(isTransaction: true, hasDatabases: hasDatabases)
+        let round = Round(isTransaction: true)
         round.database = database
         state = .queuing(round)
     }

@@ -20,9 +20,6 @@ final class Authenticator {
     private let context: ShardContext
     private var tokens: TokenTable
 
-    /// One lifetime after this node last saw a feature level at which tokens carry the group time.
-    private var groupTimeTokensEndAt = Instant.zero
-
     /// The last user that was identified, so that consecutive calls do not look it up.
     private var lastUser: (group: GroupID, principal: Principal)?
 
@@ -121,7 +118,7 @@ final class Authenticator {
             verified.login != .server
         else { return .ended }
         let lifetime = context.settings.tokenLifetime
-        let age = ageMilliseconds(of: verified, in: group)
+        let age = context.wallClock.milliseconds - verified.issuedAt
         guard
             lifetime.isRenewedByUse && (isInUse || renew(token, in: group))
                 || age <= lifetime.milliseconds
@@ -154,30 +151,7 @@ final class Authenticator {
         )
     }
 
-    /// The time to put into a new token, in the form that every node can read.
-    func issueTime(in group: GroupID) -> LoginToken.IssueTime {
-        usesWallClock
-            ? .wallClock(context.wallClock.milliseconds)
-            : .groupTime(context.shard.groupTime(group))
-    }
-
-    func tick() {
-        tokens.sweep(at: context.now)
-        if !usesWallClock, context.pipeline.isReady {
-            groupTimeTokensEndAt = context.now + context.settings.tokenLifetime.nanoseconds
-        }
-    }
-
-    private var usesWallClock: Bool { context.shard.controlPlane.cluster.commonLevel >= .integrity }
-
-    private func ageMilliseconds(of token: LoginToken, in group: GroupID) -> Int64 {
-        switch token.issuedAt {
-        case .wallClock(let time): context.wallClock.milliseconds - time
-        case .groupTime(let time):
-            usesWallClock && context.now > groupTimeTokensEndAt
-                ? .max : context.shard.groupTime(group).number - time.number
-        }
-    }
+    func tick() { tokens.sweep(at: context.now) }
 
     private func principal(_ login: Login, in group: GroupID, _ access: AccessTable) -> Principal {
         if let lastUser, lastUser.group == group, lastUser.principal.login == login {

@@ -91,21 +91,8 @@ struct ReconfigurationCheck {
     }
 
     /// The record that starts a member's removal.
-    ///
-    /// A cluster with older nodes cannot track a handover. It removes a member that holds replicas only
-    /// if the member is down and they all survive, or by force.
-    func record(removing id: NodeID, force: Bool) -> Result<ClusterRecord, GRPCStatus> {
-        let (image, down) = (image, downMembers)
-        if shard.supportsHandover {
-            return .success(.withLiveness(down: down, .memberRemoval(id, force ? .force : .begin)))
-        }
-        guard !force, !image.placedGroups(on: id).isEmpty else {
-            return .success(.memberRemoved(id))
-        }
-        guard down.contains(id) else { return .failure(ErrorMapping.handoverNeedsUpgrade) }
-        let lost = image.groupsWithoutMajority(on: id, down: down)
-        return lost.isEmpty
-            ? .success(.memberRemoved(id)) : .failure(ErrorMapping.removalLoses(lost))
+    func record(removing id: NodeID, force: Bool) -> ClusterRecord {
+        .withLiveness(down: downMembers, .memberRemoval(id, force ? .force : .begin))
     }
 
     /// Promoting needs a quorum of started members including the new voter, and no halted keyspace.

@@ -14,10 +14,6 @@ extension ErrorMapping {
         "martlet: diagnostic reports are about the whole cluster; omit the keyspace"
     )
 
-    static func needs(_ needed: FeatureLevel, level: FeatureLevel) -> GRPCStatus {
-        status(of: OperationError.needs(needed, level: level))
-    }
-
     static func upgradeBlocked(down: [String], older: [String]) -> GRPCStatus {
         let causes = [("down", down), ("running an older version", older)].filter { !$1.isEmpty }
             .map { state, names in

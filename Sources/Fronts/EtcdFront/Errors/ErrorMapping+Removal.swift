@@ -28,13 +28,6 @@ extension ErrorMapping {
         )
     }
 
-    static let handoverNeedsUpgrade = GRPCStatus(
-        .failedPrecondition,
-        "martlet: the member holds partitions, and some nodes are too old to hand them over safely; "
-            + "upgrade all nodes first",
-        reason: .removalLosesData
-    )
-
     static let removalCancelled = GRPCStatus(
         .failedPrecondition,
         "martlet: the removal was cancelled"

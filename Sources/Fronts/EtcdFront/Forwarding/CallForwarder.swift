@@ -305,7 +305,6 @@ final class CallForwarder: CallHandler {
     /// Credit bounds one call, but the windows of many watches together exceed any budget.
     private func pauseBlockedWatches() {
         bytesHeldSincePause = 0
-        guard (context.shard.metadata?.level ?? .first) >= .isolation else { return }
         for id in forwarded.ids where forwarded[id]?.isPaused == false {
             guard let call = calls[id], call.method == .watch, !calls.isWritable(call) else {
                 continue
@@ -428,11 +427,7 @@ extension CallForwarder {
         guard let state = forwarded[call.id] else { return }
         let isTokenInUse = renewToken(of: state.metadata, in: call.group)
         forwarded[call.id]?.metadata.isTokenInUse = isTokenInUse
-        if locator.supportsHandoffs {
-            forwarded[call.id]?.resumption = state.resumption ?? Resumption()
-        } else {
-            forwarded[call.id]?.metadata.requiresLeader = false
-        }
+        forwarded[call.id]?.resumption = state.resumption ?? Resumption()
         startAttempt(call)
     }
 }

@@ -24,11 +24,7 @@ final class CallMigrator {
 
     /// Whether the call continues on another holder when this node stops.
     func outlivesShutdown(_ call: Call) -> Bool {
-        if case .serving = call.role {
-            call.method.isMovable && locator.supportsHandoffs
-        } else {
-            false
-        }
+        if case .serving = call.role { call.method.isMovable } else { false }
     }
 
     /// Ends the calls of dropped replicas whose keyspace still exists on other nodes.
@@ -51,8 +47,6 @@ final class CallMigrator {
         let departing = context.shard.departingKeyspaces
         guard !departing.isEmpty else { return }
         let demoted = departing.filter { !locator.hasUsableReplica(of: $0) }
-        // An older leader removes the replica at once, and its watches would stall until it is deleted.
-        guard locator.supportsHandoffs else { return endCalls(ofMoved: demoted) }
         let remaining = calls(needing: demoted)
         for call in remaining where call.method.isMovable { move(call) }
         let busy = Set(remaining.map(\.group))

@@ -18,13 +18,12 @@ struct ForwardedRequest: Equatable, Sendable {
         var timeoutNanoseconds: UInt64?
         var metadata: StoredCallMetadata
 
-        /// Sent only where authentication is required, which older versions do not support.
         var caller = Caller()
 
         /// Sent only for a sampled call.
         var trace: ForwardedTrace?
 
-        /// Like all messages about handoffs, it is sent from feature level `isolation`.
+        /// Present if the call continues one that another holder has served.
         var resumption: Resumption?
     }
 
@@ -40,7 +39,7 @@ struct ForwardedRequest: Equatable, Sendable {
         /// Answers `moving`: no more input follows, so the holder can send the call's state.
         case handOver
 
-        /// Stops or restarts a watch's events, whatever its credit; from feature level `isolation`.
+        /// Stops or restarts a watch's events, whatever its credit.
         case pause(Bool)
     }
 
@@ -74,7 +73,7 @@ struct ForwardedResponse: Equatable, Sendable {
         /// The call has ended on this holder, and continues on another.
         case handoff(Resumption)
 
-        /// The caller is this one of the keyspace's own users; from feature level `isolation`.
+        /// The caller is this one of the keyspace's own users.
         case user(String)
     }
 
@@ -83,10 +82,10 @@ struct ForwardedResponse: Equatable, Sendable {
 }
 
 extension ForwardedRequest {
-    /// Precedes the caller's proof, which comes last so that earlier releases ignore it.
+    /// Precedes the caller's proof, which comes last.
     private static let proofMarker: UInt8 = 0x81
 
-    /// The bits of one byte; the second is sent from feature level `scale`.
+    /// The bits of one byte.
     private static let tokenInUseFlag: UInt8 = 1
     private static let largeFlag: UInt8 = 2
     private static let protectedFlag: UInt8 = 4
@@ -234,7 +233,6 @@ extension ForwardedResponse {
             writer.byte(Kind.end.rawValue)
             writer.byte(UInt8(clamping: status.code.rawValue))
             writer.lengthPrefixed(ByteSlice(status.message))
-            // Older versions ignore what follows the message.
             if let detail = status.detail { writer.lengthPrefixed(ByteSlice(detail)) }
         case .tokenAccepted: writer.byte(Kind.tokenAccepted.rawValue)
         case .moving: writer.byte(Kind.moving.rawValue)

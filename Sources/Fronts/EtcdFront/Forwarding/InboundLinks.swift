@@ -221,9 +221,7 @@ final class InboundLinks {
             id: id,
             isRequestComplete: open.resumption != nil && !method.streamsRequests
         )
-        if call.isOfKeyspaceUser, let name = call.request.identity.user,
-            (context.shard.metadata?.level ?? .first) >= .isolation
-        {
+        if call.isOfKeyspaceUser, let name = call.request.identity.user {
             link.send(.user(KeyspaceLogin(name, in: group).user.text), of: number)
         }
         if open.metadata.token != nil, !open.metadata.isTokenInUse, call.login > .ended,

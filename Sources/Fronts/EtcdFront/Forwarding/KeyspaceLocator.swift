@@ -22,9 +22,6 @@ struct KeyspaceLocator {
 
     init(_ context: ShardContext) { self.context = context }
 
-    /// Whether all nodes can continue each other's calls.
-    var supportsHandoffs: Bool { shard.controlPlane.cluster.commonLevel >= .isolation }
-
     /// Whether the keyspace exists and is on a subset of the members.
     func isPlaced(_ group: GroupID) -> Bool { placement(of: group) != nil }
 

@@ -16,15 +16,15 @@ struct KeyspaceReport: Equatable, Sendable {
     /// Why the linearizable read failed, if one was asked for and did.
     var readFailure: String?
 
-    /// Encoded only if it or `origin` is set, which needs feature level 9.
+    /// Encoded only if it or `origin` is set.
     var isImporting = false
 
     /// The ID of the import or restore that the content comes from, or 0 if there was none.
     ///
-    /// It is nil while `isImporting`, and below feature level 12.
+    /// It is nil while `isImporting`.
     var origin: UInt64?
 
-    /// Nil unless the keyspace has value files, which need feature level 15; encoded only after `origin`.
+    /// Nil unless the keyspace has value files; encoded only after `origin`.
     var indexByteCount: Int64?
 
     /// Zero if it is unknown.

@@ -333,7 +333,7 @@ final class AuthHandler: CallHandler {
         guard context.access.tenancy[tenant]?.isSuspended == false else {
             return calls.fail(call, ErrorMapping.tenantSuspended)
         }
-        let token = LoginToken(login: login, issuedAt: authenticator.issueTime(in: call.group))
+        let token = LoginToken(login: login, issuedAt: context.wallClock.milliseconds)
         let text = TokenKind.prefix(of: tenant) + token.text(signedBy: access.tokenKey)
         calls.reply(call, AuthenticateResponse(header: calls.header(call), token: text))
     }

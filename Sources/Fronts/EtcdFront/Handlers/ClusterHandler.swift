@@ -197,10 +197,7 @@ final class ClusterHandler: CallHandler {
     /// Nodes may have failed during the survey, so the quorum is checked again.
     private func beginRemoval(of id: NodeID, force: Bool, _ call: Call) {
         if let error = check.error(removing: id) { return calls.fail(call, error) }
-        switch check.record(removing: id, force: force) {
-        case .success(let record): propose(call, record, about: id)
-        case .failure(let status): calls.fail(call, status)
-        }
+        propose(call, check.record(removing: id, force: force), about: id)
     }
 
     private func promote(_ id: NodeID, halted: [GroupID], _ call: Call) {

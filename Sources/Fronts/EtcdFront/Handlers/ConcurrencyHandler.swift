@@ -34,10 +34,6 @@ final class ConcurrencyHandler: MovableCallHandler {
         proposer = CommandProposer(calls)
     }
 
-    private var allNodesClaim: Bool {
-        calls.context.shard.controlPlane.cluster.commonLevel >= .fencing
-    }
-
     func receive(_ call: Call, _ message: ByteSlice) {
         switch call.method {
         case .lock, .campaign: enqueue(call, message, inheriting: nil)
@@ -128,11 +124,11 @@ final class ConcurrencyHandler: MovableCallHandler {
         if call.method == .lock {
             guard let request: LockRequest = calls.decode(call, message) else { return }
             access = .queueing(for: request.name, lease: request.lease)
-            recipe = QueueRecipe(request, allNodesClaim: allNodesClaim)
+            recipe = QueueRecipe(request)
         } else {
             guard let request: CampaignRequest = calls.decode(call, message) else { return }
             access = .queueing(for: request.name, lease: request.lease)
-            recipe = QueueRecipe(request, allNodesClaim: allNodesClaim)
+            recipe = QueueRecipe(request)
         }
         if authorize(call, access) { runner.start(.queue(recipe), for: call, inheriting: place) }
     }

@@ -23,9 +23,6 @@ final class ImportHandler: CallHandler {
         guard var request: ImportKeyspaceRequest = calls.decode(call, message),
             let keyspace = calls.requireMachine(call)?.keyspace
         else { return }
-        if context.shard.controlPlane.cluster.commonLevel < .integrity {
-            request.mirror?.revisionFloor = 0
-        }
         if request.step == nil, request.mirror == MirrorUpdate() {
             return calls.requestRead(call, of: call.group)
         }
@@ -75,14 +72,11 @@ final class ImportHandler: CallHandler {
         in keyspace: Keyspace
     ) -> CommandKind {
         if request.mirror != nil { return .mirrorImport }
-        let level = context.shard.controlPlane.cluster.commonLevel
-        if level >= .recovery {
-            if identity.has(.replace) { return .replaceKeyspace }
-            if case .abort = request.step, request.id != 0 || keyspace.isBeingReplaced {
-                return .replaceKeyspace
-            }
+        if identity.has(.replace) { return .replaceKeyspace }
+        if case .abort = request.step, request.id != 0 || keyspace.isBeingReplaced {
+            return .replaceKeyspace
         }
-        return identity.has(.restore) && level >= .fencing ? .restoreKeyspace : .importKeyspace
+        return identity.has(.restore) ? .restoreKeyspace : .importKeyspace
     }
 
     private func check(

@@ -89,7 +89,6 @@ final class OperationsHandler: CallHandler {
         case .metadataChanged where call.method == .drainNode:
             calls.reply(call, DrainNodeResponse())
         case .metadataChanged where call.method == .setDeletion:
-            if let query = queries.remove(call.id) { return read(call, query) }
             calls.reply(call, SetDeletionResponse())
         case .metadataChanged: calls.reply(call, SetRebalancingResponse())
         default: return
@@ -114,7 +113,6 @@ final class OperationsHandler: CallHandler {
     }
 
     private func propose(_ call: Call, _ record: ClusterRecord) {
-        guard call.method == .setDeletion || calls.requireBalancer(call) else { return }
         shard.propose(record, for: call.waiter)
         calls.tracer.didPropose(call, to: .control)
         context.requestTurn()
@@ -129,7 +127,6 @@ final class OperationsHandler: CallHandler {
                 reply(call) { survey.response(includePlanned: request.includePlanned) }
             }
         case .drain(let node):
-            guard calls.requireBalancer(call) else { return }
             guard image.member(node) != nil else {
                 return calls.fail(
                     call,
@@ -141,8 +138,7 @@ final class OperationsHandler: CallHandler {
         case .finalize(let request): finalize(call, isDryRun: request.isDryRun, image)
         case .deletion(let request):
             calls.perform(request, call) { [unowned self] survey in
-                let level = shard.controlPlane.cluster.commonLevel
-                if let problem = request.dryRun?.problem(in: image, at: level) {
+                if let problem = request.dryRun?.problem(in: image) {
                     return calls.fail(call, problem)
                 }
                 reply(call) { survey.response }
@@ -173,15 +169,8 @@ final class OperationsHandler: CallHandler {
     }
 
     private func setDeletion(_ call: Call, _ request: SetDeletionRequest, _ image: MetadataImage) {
-        let level = shard.controlPlane.cluster.commonLevel
-        if let problem = request.problem(in: image, at: level) { return calls.fail(call, problem) }
-        var topic = request.topic.isEmpty ? nil : request.topic
-        if topic == nil, level < .lifecycle, image.deletionPause == nil {
-            // Without cluster settings, the topics are resumed one after another.
-            topic = image.pausedTopics.first?.name
-            guard topic != nil else { return calls.reply(call, SetDeletionResponse()) }
-            queries.insert(.setDeletion(request), for: call.id)
-        }
+        if let problem = request.problem(in: image) { return calls.fail(call, problem) }
+        let topic = request.topic.isEmpty ? nil : request.topic
         let subject = topic.map { "topic \($0)" } ?? "cluster"
         calls.audit(
             call,
@@ -235,15 +224,5 @@ final class OperationsHandler: CallHandler {
         } then: { [calls] (response: Response) in
             calls.reply(call, response)
         }
-    }
-}
-
-extension ActiveCalls {
-    /// Fails the call and returns false unless the cluster's feature level has the balancer.
-    func requireBalancer(_ call: Call) -> Bool {
-        let level = context.shard.controlPlane.cluster.commonLevel
-        guard level < .balancing else { return true }
-        fail(call, ErrorMapping.needs(.balancing, level: level))
-        return false
     }
 }

@@ -5,8 +5,7 @@ internal import MartletModel
 
 extension SetDeletionRequest {
     /// Why the request would not have its effect.
-    func problem(in image: MetadataImage, at level: FeatureLevel) -> GRPCStatus? {
-        if isPaused, level < .recovery { return ErrorMapping.needs(.recovery, level: level) }
+    func problem(in image: MetadataImage) -> GRPCStatus? {
         guard !topic.isEmpty else { return nil }
         guard image.topic(named: topic) != nil else {
             return GRPCStatus(.notFound, "martlet: the topic does not exist")

@@ -69,23 +69,19 @@ struct QueueRecipe {
     private let name: ByteSlice
     private let purpose: Purpose
 
-    /// False if an older node, which ignores rule 2, may serve a retry of this call.
-    private let allNodesClaim: Bool
     private var state: State
 
     /// The claim that this call holds in `QueueClaims`.
     private var claim: Int64?
     private var failedAdoptions = 0
 
-    init(_ request: LockRequest, allNodesClaim: Bool = true) {
-        self.allNodesClaim = allNodesClaim
+    init(_ request: LockRequest) {
         name = request.name
         purpose = .lock
         state = .idle(lease: request.lease)
     }
 
-    init(_ request: CampaignRequest, allNodesClaim: Bool = true) {
-        self.allNodesClaim = allNodesClaim
+    init(_ request: CampaignRequest) {
         name = request.name
         purpose = .campaign(value: request.value)
         state = .idle(lease: request.lease)
@@ -369,8 +365,7 @@ struct QueueRecipe {
         guard let claim = claim.take(), claims.release(claim), place.isRemovable else {
             return end(status)
         }
-        var request = TxnRequest.withdraw(place.key, claim: claim)
-        if !allNodesClaim { request = request.unlessFirst(place.createRevision, in: name) }
+        let request = TxnRequest.withdraw(place.key, claim: claim)
         state = .leaving(request, status)
         return [.propose(request)]
     }

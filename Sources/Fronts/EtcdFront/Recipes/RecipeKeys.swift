@@ -70,19 +70,6 @@ extension TxnRequest {
         TxnRequest(compare: [isUnchanged(key, since: claim)], success: [delete(key)])
     }
 
-    /// Runs this transaction only while the queue has a key older than `createRevision`.
-    func unlessFirst(_ createRevision: Int64, in name: ByteSlice) -> TxnRequest {
-        let prefix = RecipeKeys.prefix(of: name)
-        let noneIsOlder = Compare(
-            result: .greater,
-            target: .create,
-            key: prefix,
-            targetUnion: .createRevision(createRevision - 1),
-            rangeEnd: RecipeKeys.end(of: prefix)
-        )
-        return TxnRequest(compare: [noneIsOlder], failure: [RequestOp(request: .requestTxn(self))])
-    }
-
     /// All that waiting in a queue takes of a keyspace, for whoever wants to know whether he may.
     static func queueing(for name: ByteSlice, lease: Int64) -> TxnRequest {
         var request = looking(at: name)

@@ -250,7 +250,6 @@ final class RecipeRunner {
         )
         {
         case .fits:
-            // Older nodes do not know the server's login, so it is used only where it is needed.
             let login: Login = calls.machine(call)?.isGuarded == true ? .server : .none
             context.shard.propose(kind, body: body, to: call.group, by: login, for: waiter)
             calls.tracer.didPropose(call, to: call.group, for: waiter)

@@ -49,10 +49,6 @@ struct RemovalSurvey {
         }
     }
 
-    private func isAbleToAnswer(_ id: NodeID) -> Bool {
-        context.shard.controlPlane.upgrade.supportedLevel(of: id) ?? .first >= .integrity
-    }
-
     private func findHoldings(
         of id: NodeID,
         _ request: StoreInventoryRequest,
@@ -62,12 +58,6 @@ struct RemovalSurvey {
             return then(.known(StoreInventory()))
         }
         guard !down.contains(id) else { return then(.silent) }
-        guard isAbleToAnswer(id) else {
-            // The staying members can vouch only for the current backup store.
-            let hadOthers =
-                image.clusterSetting(InternalSetting.backupStoreIDs)?.contains(",") == true
-            return then(hadOthers ? .unchecked("it runs an older version") : .silent)
-        }
         context.environment.peers.call(request, at: id, attempts: Self.attempts) {
             guard let held = $0 else {
                 return then(down.contains(id) ? .silent : .unchecked("it does not answer"))
@@ -92,7 +82,7 @@ struct RemovalSurvey {
         }
         for node in staying {
             for question in questions {
-                guard !down.contains(node), isAbleToAnswer(node) else {
+                guard !down.contains(node) else {
                     add(nil, from: node)
                     continue
                 }

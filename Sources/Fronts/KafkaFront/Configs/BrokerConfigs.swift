@@ -105,13 +105,8 @@ struct BrokerConfigs: RequestHandler {
                 "only senders are throttled: set \(BrokerThrottle.leaders.rawValue) to at most this rate"
             )
         }
-        // A throttle alone keeps its own record, which nodes below feature level 6 can apply.
         guard !change.settings.isEmpty || !change.removed.isEmpty else {
             return change.throttle.map { .copiesThrottled($0) }
-        }
-        let needed = change.settings.compactMap { ClusterSetting.named($0.name)?.level }.max()
-        if let level = shard.metadata?.level, level < needed ?? .lifecycle {
-            throw AdminError.olderNodes
         }
         if !isRestore { try clusterSettings.requireEffect(of: change) }
         try clusterSettings.validate(change, voters: voterCount)

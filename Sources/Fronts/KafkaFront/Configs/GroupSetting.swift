@@ -9,7 +9,6 @@ internal import MartletModel
 enum GroupSettingEffect: Sendable {
     case consumer(@Sendable (Int32, inout ConsumerGroupTiming) -> Void)
 
-    /// These settings need `FeatureLevel.services`.
     case share(@Sendable (String, inout ShareGroupSettings) -> Void)
 
     /// Martlet always behaves as the values that pass `inherentRule` ask.
@@ -139,9 +138,8 @@ extension GroupSetting {
     ) throws(AdminError) -> ClusterRecord {
         let group = authorizer.call.scope.storedID(try groupID(alteration.resource.name))
         let cluster = authorizer.context.metadata.clusterSettings
-        // A backup's values were accepted under the bounds of their time, which older nodes cannot change.
-        let level = authorizer.context.shard.metadata?.level ?? .first
-        let isRestore = authorizer.call.scope.identity.has(.restore) && level >= .isolation
+        // A backup's values were accepted under the bounds of their time.
+        let isRestore = authorizer.call.scope.identity.has(.restore)
         var config = GroupConfig(group: group, settings: [])
         var removed = alteration.replacesAll ? all.map(\.name) : []
         let current = authorizer.context.shard.metadata?.settings(ofGroup: group) ?? []

@@ -76,10 +76,6 @@ struct ImportGuard: RequestHandler {
 
     private func askLeader(of group: GroupID, completion: @escaping (Progress) -> Void) {
         guard let leader = shard.seekLeader(of: group)?.node else { return completion(.unknown) }
-        // An older leader cannot answer, and a failover must work during an upgrade.
-        if leader != node, let level = shard.metadata?.level, level < .recovery {
-            return completion(.ended)
-        }
         context.peers.call(ImportQuery(group), at: leader) { completion($0 ?? .unknown) }
     }
 

@@ -49,8 +49,7 @@ struct GroupOffsetHandler: CoordinatorHandler {
         )
         var commit = CommitOffsetsRequest(identity: identity, commits: commits)
         commit.reportsMissingGroup = call.version >= 9
-        commit.isRestore =
-            call.scope.identity.has(.restore) && commits.allSatisfy(isReadableByAllNodes)
+        commit.isRestore = call.scope.identity.has(.restore)
         let error = coordinators.submit(.commitOffsets(commit), forGroup: group) {
             answer in
             guard case .commitOffsets(let results) = answer else { return }
@@ -63,11 +62,6 @@ struct GroupOffsetHandler: CoordinatorHandler {
         if let error {
             reply(OffsetCommitResponse(request, known, call.version) { _ in error.code }, to: call)
         }
-    }
-
-    private func isReadableByAllNodes(_ commit: OffsetCommit) -> Bool {
-        commit.metadata.count <= MartletCoordinators.Limits.offsetMetadataBytesMax
-            || (shard.metadata?.level ?? .first) >= .isolation
     }
 
     func fetchOffsets(_ request: OffsetFetchRequest, _ call: Call) {

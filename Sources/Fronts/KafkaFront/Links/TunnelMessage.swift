@@ -61,7 +61,6 @@ struct TunnelHeader: Equatable {
         for text in [caller.identity.user ?? "", caller.host, listener.name] {
             writer.lengthPrefixed(ByteSlice(text))
         }
-        // Earlier versions ignore what follows the listener.
         caller.identity.proof?.write(to: &writer)
         return writer.slice
     }

@@ -30,7 +30,6 @@ struct ShareGroupHandler: CoordinatorHandler {
         let coordinator: ShareCoordinatorRuntime
         do throws(ShareError) {
             try ShareError.checkIDs(group: request.groupID, member: request.memberID)
-            guard context.supportsShareGroups else { throw .olderNodes }
             coordinator = try context.shareCoordinator(for: group)
         } catch {
             return fail(error)

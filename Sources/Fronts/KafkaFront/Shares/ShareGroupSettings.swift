@@ -160,14 +160,12 @@ extension GroupSetting {
         return "\(prefix)PT\(seconds)S"
     }
 
-    /// Throws if the caller may not store the settings, or if a node would ignore them.
+    /// Throws if the caller may not store the settings.
     static func authorize(
         shareSettings settings: [TopicSetting],
         _ authorizer: Authorizer
     ) throws(AdminError) {
         for setting in settings {
-            guard case .share = named(setting.name)?.effect else { continue }
-            guard authorizer.context.supportsShareGroups else { throw .olderNodes }
             // The cluster writes dead letters on behalf of whoever names their topic.
             let topic = ACLResource.topic(ByteSlice(setting.value))
             guard setting.name == deadLetterTopic.name, !setting.value.isEmpty else { continue }
@@ -215,9 +213,4 @@ extension ShareGroupSettings.OffsetReset {
 extension Shard {
     /// Whether every node sets start offsets at the subscription, and applies deliveries without a limit.
     var hasSafeQueues: Bool { metadata?.level ?? .newest >= .safeDefaults }
-}
-
-extension HandlerContext {
-    /// Whether every node can apply the commands of share groups.
-    var supportsShareGroups: Bool { shard.metadata?.level ?? .newest >= .services }
 }

@@ -205,7 +205,6 @@ struct ShareOffsetHandler: CoordinatorHandler {
         let coordinator: ShareCoordinatorRuntime
         do throws(ShareError) {
             try ShareError.checkIDs(group: name)
-            guard context.supportsShareGroups else { throw .olderNodes }
             coordinator = try context.shareCoordinator(for: id)
         } catch {
             return completion(.failure(error))

@@ -84,9 +84,6 @@ struct SharePeers: RequestHandler {
         to leader: NodeID,
         completion: @escaping ([SharePeerResult]) -> Void
     ) {
-        guard context.supportsShareGroups else {
-            return completion(requests.map { _ in SharePeerResult(.unsupportedVersion) })
-        }
         context.peers.call(SharePeerBatch(requests, of: group), at: leader) {
             completion($0 ?? requests.map { _ in SharePeerResult(.requestTimedOut) })
         }

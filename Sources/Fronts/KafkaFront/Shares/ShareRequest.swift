@@ -25,11 +25,6 @@ struct ShareError: Error, Sendable {
         self.message = message
     }
 
-    static let olderNodes = ShareError(
-        .unsupportedVersion,
-        "share groups are not supported by every node: upgrade all nodes first"
-    )
-
     /// Throws unless the IDs fit the commands in which they are stored.
     static func checkIDs(group: ByteSlice, member: ByteSlice? = nil) throws(ShareError) {
         let (groupMax, memberMax) = (ShareLimits.groupIDBytesMax, ShareLimits.memberIDBytesMax)

@@ -153,7 +153,6 @@ struct ProducerReserver: RequestHandler {
         to groups: [GroupID],
         completion: @escaping (Reservation?) -> Void
     ) {
-        guard let level = shard.metadata?.level, level >= .scale else { return completion(local) }
         shard.requestLeaders(of: groups)
         var groupsByLeader: [NodeID: [GroupID]] = [:]
         for group in groups {

@@ -36,7 +36,7 @@ public struct DirectRequest: Sendable {
     /// Whether the call fails while its keyspace has no leader.
     public var requiresLeader = false
 
-    /// Whether `largeLimits` apply where those for clients are lower; it needs feature level 15.
+    /// Whether `largeLimits` apply where those for clients are lower.
     public var isLarge = false
 
     public init<Request: EtcdRequest>(

@@ -20,7 +20,7 @@ public struct CreateKeyspace: AdminOperation {
     public func plan(in context: OperationContext) throws -> Plan<KeyspaceRecord> {
         let stored = try context.storedName(ofKeyspace: name, for: .create)
         let placed = try policy.map {
-            ClusterRecord.placedKeyspaceCreated(stored, try context.validate($0))
+            ClusterRecord.placedKeyspaceCreated(stored, try $0.validated())
         }
         return Plan(placed ?? .keyspaceCreated(stored), "keyspace \(name)") { _, delta in
             if case .keyspace(let keyspace) = delta { return keyspace }
@@ -59,7 +59,7 @@ extension SetKeyspacePolicyRequest: AdminOperation {
         if setReplicas { amended.replicas = given.replicas }
         if setRegions { amended.regions = given.regions }
         if setLeaderRegion { amended.leaderRegion = given.leaderRegion }
-        let valid = try context.validate(amended)
+        let valid = try amended.validated()
         return Plan(.keyspacePolicySet(stored, valid), "keyspace \(name)") { _, _ in
             KeyspacePolicy(valid)
         }
@@ -116,11 +116,5 @@ extension OperationContext {
             throw OperationError.denied("keyspace \(name)")
         }
         return stored
-    }
-
-    fileprivate func validate(_ policy: KeyspacePolicy) throws -> PlacementPolicy {
-        let level = node.shard.controlPlane.cluster.commonLevel
-        guard level >= .balancing else { throw OperationError.needs(.balancing, level: level) }
-        return try policy.validated()
     }
 }

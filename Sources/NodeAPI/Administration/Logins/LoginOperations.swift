@@ -86,7 +86,7 @@ public struct RevokeCredential: AdminOperation {
                     "the ID is not that of a session, token or certificate"
                 )
             }
-            guard context.image.level ?? .first >= .safeDefaults else {
+            guard let level = context.image.level, level >= .safeDefaults else {
                 throw OperationError.needs(.safeDefaults)
             }
         }
@@ -102,9 +102,7 @@ public struct LogOut: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         let identity = context.authority.identity
-        // During an upgrade, a logout only removes the cookie, as it does on the older nodes.
-        guard let id = identity.proof?.credential, context.image.level ?? .first >= .isolation
-        else { return Plan(()) }
+        guard let id = identity.proof?.credential else { return Plan(()) }
         let revocation = Revocation(
             id,
             at: context.node.wallClock.milliseconds,

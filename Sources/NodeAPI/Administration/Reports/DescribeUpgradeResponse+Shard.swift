@@ -17,9 +17,9 @@ extension DescribeUpgradeResponse {
                 isDown: shard.isDown(member.id)
             )
         }
-        // Placement begins with the first record of its level, a moment after the last registration.
-        let common = shard.controlPlane.cluster.commonLevel
-        let level = Int64((image.isPlacementEnabled ? common : min(common, .lifecycle)).number)
+        // Clients wait for the newest level, and placement begins a moment after the last registration.
+        let ceiling = FeatureLevel.newest.number - (image.isPlacementEnabled ? 0 : 1)
+        let level = Int64(min(shard.controlPlane.cluster.commonLevel.number, ceiling))
         self.init(
             level: level,
             newestLevel: max(level, nodes.map(\.supportedLevel).max() ?? 0),

@@ -53,8 +53,6 @@ extension ListMovesRequest: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<MoveSurvey> {
         try context.requireClusterAdmin()
-        let level = context.node.shard.controlPlane.cluster.commonLevel
-        guard level >= .balancing else { throw OperationError.needs(.balancing, level: level) }
         return Plan(MoveSurvey(context.node.shard, context.image))
     }
 }

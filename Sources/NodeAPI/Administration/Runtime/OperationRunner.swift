@@ -155,13 +155,7 @@ extension OperationRunner {
         case .metadataChanged(.refused(let refusal)): return .failure(OperationError(refusal))
         case .metadataChanged(let delta):
             return Result { try plan.output(image, delta) }.mapError { OperationError(thrown: $0) }
-        case .refused(let refusal):
-            if refusal == .olderNodes, case .tenancyChanged? = plan.record,
-                (image.level ?? .first) < .tenancy
-            {
-                return .failure(.needs(.tenancy))
-            }
-            return .failure(OperationError(proposal: refusal))
+        case .refused(let refusal): return .failure(OperationError(proposal: refusal))
         default: return .failure(OperationError(proposal: .timedOut))
         }
     }

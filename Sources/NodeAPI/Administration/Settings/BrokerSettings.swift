@@ -8,16 +8,6 @@ extension ClusterSetting {
             topicDeletion, cleaner, mechanisms, addressLimits, principalRules,
         ]
 
-    /// The feature level below which a node would ignore the setting.
-    public var level: FeatureLevel {
-        if name == BalancerSettings.minLoadSetting || name == BalancerSettings.loadIntervalSetting {
-            return .scale
-        }
-        if name == ControlVoters.setting || name == Trash.retentionSetting { return .integrity }
-        return Self.ofBroker.contains { $0.name == name } || name.hasPrefix("log.local.")
-            ? .isolation : .lifecycle
-    }
-
     fileprivate static let topicDeletion = ClusterSetting(
         name: "delete.topic.enable",
         kind: .boolean,

@@ -1,7 +1,7 @@
 public import MartletController
 
 extension TopicSettingDefinition {
-    /// The settings that the controller reads as a `PlacementPolicy`; they need `FeatureLevel.balancing`.
+    /// The settings that the controller reads as a `PlacementPolicy`.
     static let ofPlacement: [TopicSettingDefinition] = [
         TopicSettingDefinition(
             name: PlacementPolicy.replicasSetting,

@@ -184,9 +184,6 @@ extension TopicSettingValidator {
         guard let store = context.topics?.tiering else {
             return "tiered storage is not available: this node has no object store"
         }
-        guard let level = image.level, level >= .dataMovement else {
-            return "tiered storage is not supported by every node: upgrade all nodes first"
-        }
         guard store.isStoreShared || image.members.count == 1 else {
             return "tiered storage needs an object store that all nodes share: start them with "
                 + "the same --object-store"

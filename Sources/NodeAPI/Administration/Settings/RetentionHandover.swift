@@ -15,19 +15,7 @@ public enum RetentionHandover {
         return !source.hasPrefix("mirror:") || topic.setting(setting) == source
     }
 
-    /// An older node would neither obey nor hide the setting.
-    static func validate(
-        _ value: String,
-        at level: FeatureLevel?
-    ) -> Result<TopicSetting, AdminError> {
-        guard let level, level >= .recovery else {
-            return .failure(
-                AdminError(
-                    .invalidConfig,
-                    "\(setting) needs feature level \(FeatureLevel.recovery)"
-                )
-            )
-        }
+    static func validate(_ value: String) -> Result<TopicSetting, AdminError> {
         guard value.utf8.count <= AdminLimits.settingBytesMax else {
             return .failure(AdminError(.invalidConfig, "the value of \(setting) is too long"))
         }

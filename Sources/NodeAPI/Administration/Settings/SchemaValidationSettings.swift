@@ -24,7 +24,6 @@ public struct SchemaValidationSettings: Sendable, Equatable {
 }
 
 extension TopicSettingDefinition {
-    /// The settings need `FeatureLevel.services`.
     static let ofSchemaValidation = [RecordPart.key, .value].flatMap {
         [schemaValidation(of: $0), subjectNameStrategy(of: $0)]
     }

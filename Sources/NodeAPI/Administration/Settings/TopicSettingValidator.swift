@@ -16,9 +16,7 @@ struct TopicSettingValidator {
 
     /// Returns a setting in its stored form, or the reason why it is invalid.
     func validate(_ name: String, _ value: String?) -> Result<TopicSetting, AdminError> {
-        if name == RetentionHandover.setting {
-            return RetentionHandover.validate(value ?? "", at: image.level)
-        }
+        if name == RetentionHandover.setting { return RetentionHandover.validate(value ?? "") }
         if name == AcceptedLoss.setting { return validate(acceptedLoss: value) }
         guard let definition = TopicSettingDefinition.named(name) else {
             return .failure(
@@ -35,7 +33,6 @@ struct TopicSettingValidator {
     }
 
     private func validate(acceptedLoss value: String?) -> Result<TopicSetting, AdminError> {
-        guard let level = image.level, level >= .integrity else { return .failure(.olderNodes) }
         if let value, AcceptedLoss(value) == nil || value.utf8.count > AdminLimits.settingBytesMax {
             return .failure(
                 .invalid(AcceptedLoss.setting, value, "expected PARTITION:FIRST-LAST:RENEWAL")
@@ -62,31 +59,12 @@ struct TopicSettingValidator {
     }
 
     /// Checks what depends on more than one value; `kept` are the topic's settings that are not removed.
-    func conflict(
-        in settings: [TopicSetting],
-        replicas: Int,
-        keeping kept: [TopicSetting] = []
-    ) -> AdminError? {
-        let result = TopicSettings(kept + settings, defaults: clusterSettings.topicDefaults)
-        if result.importSource != nil, let level = image.level, level < .dataMovement {
-            return .olderNodes
-        }
-        if result.schemas.isEnabled, let level = image.level, level < .services {
-            return .olderNodes
-        }
+    func conflict(in settings: [TopicSetting], keeping kept: [TopicSetting] = []) -> AdminError? {
         // A conflict that is already stored must not block unrelated changes.
-        if !isRestore, settings.contains(where: { $0.name.hasSuffix(".compaction.lag.ms") }),
-            let conflict = result.compactionLagConflict()
-        {
-            return conflict
-        }
-        guard let level = image.level, level < .lifecycle,
-            let setting = settings.first(where: { $0.isIgnoredByOlderNodes(replicas: replicas) })
+        guard !isRestore, settings.contains(where: { $0.name.hasSuffix(".compaction.lag.ms") })
         else { return nil }
-        return AdminError(
-            .invalidConfig,
-            "\(setting.name)=\(setting.value) is not supported by every node: upgrade all nodes first"
-        )
+        return TopicSettings(kept + settings, defaults: clusterSettings.topicDefaults)
+            .compactionLagConflict()
     }
 }
 
@@ -99,17 +77,5 @@ extension TopicSettings {
             "\(prefix)min.compaction.lag.ms (\(compaction.lagMillisecondsMin)) must not be greater "
                 + "than \(prefix)max.compaction.lag.ms (\(compaction.lagMillisecondsMax))"
         )
-    }
-}
-
-extension TopicSetting {
-    /// Whether a leader below feature level 6 would store this setting without enforcing it.
-    fileprivate func isIgnoredByOlderNodes(replicas: Int) -> Bool {
-        switch name {
-        case "compression.type": value != "producer"
-        case "min.insync.replicas": Int(value) ?? 1 > replicas / 2 + 1
-        case TopicSettings.timestampDifference: Int64(value) != .max
-        default: false
-        }
     }
 }

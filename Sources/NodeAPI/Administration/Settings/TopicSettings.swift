@@ -377,7 +377,7 @@ extension TopicSettingDefinition {
 }
 
 extension TopicSettingDefinition {
-    /// The setting that makes a topic read-only for producers; it needs `FeatureLevel.dataMovement`.
+    /// The setting that makes a topic read-only for producers.
     public static let importSource = TopicSettingDefinition(
         name: "import.source",
         kind: .string,

@@ -132,7 +132,6 @@ extension OperationContext {
     }
 
     fileprivate func rejection(of acl: ACLBinding, in tenant: TenantRecord) -> OperationError? {
-        guard acl.level <= max(image.level ?? .first, .tenancy) else { return .needs(acl.level) }
         var problem = acl.problem(in: tenant, of: image, acceptsTokens: node.tokens != nil)
         // A restore that skipped a deny rule would widen the grants that follow it.
         if problem == nil, !authority.identity.has(.restore) {

@@ -37,9 +37,7 @@ public struct CreateTopic: TopicOperation {
         if let error = context.topics?.rejection(ofName: name, in: tenant) { throw error }
         let creation = creation(in: tenant, valid, context)
         try context.requireListeners(forReplicas: creation.replicationFactor)
-        if let error = validator.conflict(in: valid, replicas: creation.replicationFactor) {
-            throw error
-        }
+        if let error = validator.conflict(in: valid) { throw error }
         if let error = validator.remoteStorageConflict(in: valid, of: creation.name) { throw error }
         if let error = context.partitions.take(creation.partitionCount) { throw error }
         if isDryRun { try context.preview(.topicCreated(creation)) }

@@ -110,11 +110,8 @@ public struct ConfigureTopic: TopicOperation {
         if SystemTopic.isReserved(topic.name) {
             try SystemTopic.validate(settings, removing: removed)
         }
-        let replicas = topic.partitions.map(\.replicas.count).min() ?? 1
         let kept = topic.settings.filter { !removed.contains($0.name) }
-        if let error = validator.conflict(in: settings, replicas: replicas, keeping: kept) {
-            throw error
-        }
+        if let error = validator.conflict(in: settings, keeping: kept) { throw error }
         let result = kept.filter { old in !settings.contains { $0.name == old.name } } + settings
         if let error = validator.remoteStorageConflict(in: result, of: topic.name, was: topic) {
             throw error

@@ -76,12 +76,9 @@ extension Checks {
 }
 
 extension ClusterFacts {
-    /// Whether a member that is up has not reported; older versions are excused, so that upgrades can proceed.
+    /// Whether a member that is up has not reported.
     fileprivate var lacksReport: Bool {
-        let older = (upgrade?.nodes ?? []).filter {
-            max($0.level, $0.supportedLevel) < FeatureLevel.isolation.number
-        }
-        let excused = older.map(\.id) + downMembers.map(\.id)
+        let excused = downMembers.map(\.id)
         let silent = answers?.filter { $0.report == nil }.map(\.id) ?? [source]
         return !silent.allSatisfy(excused.contains)
     }

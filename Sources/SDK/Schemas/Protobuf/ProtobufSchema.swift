@@ -55,7 +55,7 @@ final class ProtobufSchema: Sendable {
         }
         let parsed = try LibProtobuf.parse(text)
         let schema = try ProtobufSchema(parsed, supplied: supplied, submittedIndexes: indexes)
-        if let field = schema.proto3Field(sharing: ProtobufPrinter.defaultJSONName) {
+        if let field = schema.proto3FieldWithSharedJSONName {
             throw SchemaError("field \(field.quoted) has the same default JSON name as another")
         }
         let canonical = ProtobufPrinter.text(of: try ProtobufFile(parsed), normalized: false)
@@ -113,12 +113,13 @@ final class ProtobufSchema: Sendable {
         return names
     }
 
-    /// The first field of a proto3 file whose name has the same `key` as another in its message.
-    func proto3Field(sharing key: (String) -> String) -> String? {
+    /// The first field of a proto3 file that has the default JSON name of another in its message.
+    var proto3FieldWithSharedJSONName: String? {
         guard file.syntax == "proto3" else { return nil }
         for message in types.messages.prefix(types.ownMessageCount) {
             var seen: Set<String> = []
-            for field in message.fields where !seen.insert(key(field.name)).inserted {
+            for field in message.fields
+            where !seen.insert(ProtobufPrinter.defaultJSONName(field.name)).inserted {
                 return "\(message.fullName.dropFirst()).\(field.name)"
             }
         }
