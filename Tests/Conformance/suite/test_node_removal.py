@@ -3,11 +3,12 @@
 import os
 from contextlib import closing
 
+import grpc
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
-from harness import consume, create_topic, produce, run, wait_until
+from harness import consume, create_topic, produce, rpc, run, wait_until
 
 
 def fill(cluster, topic, replicas):
@@ -98,6 +99,12 @@ def test_losing_a_partition_needs_consent(make_cluster):
         assert done.returncode == 1
         assert f"single/{lost}" in done.stderr
         assert "triple" not in done.stderr
+    # The request's field `force` does not stand in for the risk's name.
+    member = rpc.MemberRemoveRequest(ID=int(status(cluster)["n3"]["ID"], 16)).SerializeToString()
+    client = cluster.etcd()
+    with pytest.raises(grpc.RpcError, match=f"single/{lost}"):
+        remove = client.channel.unary_unary("/martlet.v1.Nodes/RemoveNode")
+        remove(member + b"\x10\x01", metadata=client.metadata, timeout=60)
     assert "n3" in status(cluster)
 
     removal = cluster.cli("cluster", "remove", "n3", "--accept", "offline-partitions")

@@ -117,7 +117,7 @@ public struct PlanRemovalResponse: Sendable, Equatable {
 public struct RemoveNodeRequest: Sendable, Equatable {
     /// The call returns once the removal has begun.
     public var id: UInt64
-    /// Accept the loss of partitions that have no live majority.
+    /// Do not wait for the member to flush its cache; ignored unless `accept` has offline-partitions.
     public var force: Bool
     /// The names of the risks to accept.
     public var accept: [String]

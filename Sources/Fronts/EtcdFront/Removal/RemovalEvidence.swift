@@ -14,7 +14,7 @@ struct RemovalEvidence {
         case silent
     }
 
-    /// The risk that `force` accepts.
+    /// The risk of partitions that have no live majority.
     static let offlineRisk = "offline-partitions"
 
     private static let copyFix =
