@@ -181,16 +181,12 @@ final class ClusterHandler: CallHandler {
         calls.audit(call, changing: "member \(id.hex)")
         if let error = check.error(removing: id) { return calls.fail(call, error) }
         findRisks(ofRemoving: id, call) { [unowned self] risks in
-            let accepted = request.accept + (request.force ? [offline] : [])
-            let refused = risks.filter { !accepted.contains($0.name) }
+            let refused = risks.filter { !request.accept.contains($0.name) }
             guard refused.isEmpty else {
                 return calls.fail(call, ErrorMapping.removalRefused(of: id, refused))
             }
-            beginRemoval(
-                of: id,
-                force: request.force || risks.contains { $0.name == offline },
-                call
-            )
+            let needsForce = request.force || risks.contains { $0.name == offline }
+            beginRemoval(of: id, force: needsForce && request.accept.contains(offline), call)
         }
     }
 
