@@ -17,8 +17,6 @@ public struct ClusterPlan: Sendable {
     public var action: Action?
 
     /// Whether nodes start with `--hold-feature-level`, which keeps a rollback possible.
-    ///
-    /// It is off otherwise, because a node that holds its level cannot add shards.
     public var holdsFeatureLevel = false
 }
 
