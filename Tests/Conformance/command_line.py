@@ -16,7 +16,7 @@ import urllib.request
 from pathlib import Path
 
 import command_line_streams
-from cluster import MARTLET, address
+from harness import MARTLET, free_address
 
 
 def run(*words, folder=None, given=b""):
@@ -92,7 +92,7 @@ def compare(checks, _):
 
 def _words(checks):
     start = ["start", "--dev"]
-    none = address()
+    none = free_address()
     cases = {
         "a mistyped command": (["strt"], "'martlet strt'", 64, "martlet start"),
         "a mistyped command below": (["kv", "gte", "a"], "'martlet kv gte'", 64, "martlet kv get"),
@@ -131,19 +131,19 @@ def _words(checks):
 
 
 def _node(checks, folder):
-    etcd, http, other, more = (address() for _ in range(4))
+    etcd, http, other, more = (free_address() for _ in range(4))
     (folder / "file").write_text("name = n1\nhttp_port = 1\n")
     refused(
         checks, "an unknown key", run("start", "--config", "file", folder=folder),
         "file:2: unknown key 'http_port'", 64,
     )
-    kafka = address()
+    kafka = free_address()
     words = ["start", "--dev", "--data-dir", "data", "--etcd", etcd, "--http", http, "--kafka", kafka]
     with Started(folder, *words) as node:
         said = node.banner("Ready.")
         checks.check("command line, a node says where it is", etcd in said and http in said, said)
         second = ["start", "--dev", "--data-dir", "data", "--etcd", other, "--http", more,
-                  "--kafka", address()]
+                  "--kafka", free_address()]
         refused(checks, "a directory in use", run(*second, folder=folder), "data is in use", 1)
         second[3] = "second"
         second[5] = etcd
@@ -152,8 +152,8 @@ def _node(checks, folder):
         checks.check("command line, why", "Address already in use\n" in taken[1], taken[1])
         cluster = f"n1={etcd},n2={more}"
         peer = ["--name", "n1", "--data-dir", "third", "--cluster", cluster]
-        taken = run("start", *peer, "--etcd", other, "--http", address(),
-                    "--kafka", address(), folder=folder)
+        taken = run("start", *peer, "--etcd", other, "--http", free_address(),
+                    "--kafka", free_address(), folder=folder)
         refused(checks, "a peer's port in use", taken, f"cannot listen on {etcd}", 1)
         _directories(checks, folder, "third", cluster)
         _keys(checks, etcd)
@@ -161,7 +161,7 @@ def _node(checks, folder):
         checks.equal("command line, the HTTP address serves too",
                      run("kv", "get", "bytes", "--values-only", "--endpoints", http)[0],
                      b"a\xc3\xbf\n")
-        code, log = node.end()
+        code, log = node.stop()
         checks.check("command line, Ctrl-C ends a node in order", code == 0, log)
         checks.check("command line, and it says so", "msg=stopped" in log, log)
     with Started(folder, *words) as node:
@@ -169,7 +169,7 @@ def _node(checks, folder):
         checks.equal("command line, what was written is there",
                      run("kv", "get", "bytes", "--values-only", "--endpoints", etcd)[0],
                      b"a\xc3\xbf\n")
-        checks.equal("command line, SIGTERM ends it, too", node.end(signal.SIGTERM)[0], 0)
+        checks.equal("command line, SIGTERM ends it, too", node.stop(signal.SIGTERM)[0], 0)
 
 
 def _directories(checks, folder, directory, members):
@@ -220,14 +220,14 @@ def _keys(checks, etcd):
 
 
 def _log(checks, folder):
-    etcd, http = address(), address()
+    etcd, http = free_address(), free_address()
     words = ["start", "--dev", "--data-dir", "logged", "--etcd", etcd, "--http", http,
-             "--kafka", address()]
+             "--kafka", free_address()]
     with Started(folder, *words, "--log-format", "json") as node:
         node.banner("Ready.")
         # Its leadership is a line of the log; it comes before the first healthy answer.
         _wait_healthy(http)
-        lines = [json.loads(line) for line in node.end()[1].splitlines()]
+        lines = [json.loads(line) for line in node.stop()[1].splitlines()]
     messages = [line["msg"] for line in lines]
     # Leadership may be had before everything listens.
     checks.check("command line, a JSON log tells of start and end",
@@ -235,7 +235,7 @@ def _log(checks, folder):
     checks.check("command line, and tells who leads", "became leader" in messages, messages)
     with Started(folder, *words, "--log-level", "warn") as node:
         node.banner("Ready.")
-        checks.equal("command line, a log from warnings on is silent", node.end(), (0, ""))
+        checks.equal("command line, a log from warnings on is silent", node.stop(), (0, ""))
 
 
 def _wait_healthy(http, seconds=30):

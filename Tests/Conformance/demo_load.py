@@ -9,22 +9,16 @@ A write is a transaction that puts only what does not exist yet, so that one who
 unknown – the connection broke before the answer – may be repeated and still be written once.
 """
 
-import argparse
 import signal
 import subprocess
-import sys
 import threading
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent))
-sys.dont_write_bytecode = True
+import etcd3
+import etcd3.etcdrpc as rpc
+import grpc
 
-import etcd3  # noqa: E402
-import etcd3.etcdrpc as rpc  # noqa: E402
-import grpc  # noqa: E402
-
-from cluster import Cluster  # noqa: E402
+from harness.scenarios import launch
 
 PREFIX = "packages/"
 WRITERS = 8
@@ -46,10 +40,7 @@ def stanzas(count):
         if len(found) == count:
             break
     if not found:
-        raise SystemExit(
-            "error: apt-cache dumpavail is empty\ncause: there is no package index here\n"
-            "fix: apt-get update"
-        )
+        raise RuntimeError("apt-cache dumpavail is empty; run apt-get update")
     return found
 
 
@@ -82,7 +73,7 @@ class Load:
     # Writing.
 
     def write_all(self, number):
-        endpoints = self.cluster.endpoints
+        endpoints = self.cluster.etcd_addresses
         turn = number
         client = connect(endpoints[turn % len(endpoints)])
         while True:
@@ -128,7 +119,7 @@ class Load:
 
     def watch_all(self):
         # Begins at the leader, so that the first kill takes the watch with it.
-        endpoints = self.cluster.endpoints
+        endpoints = self.cluster.etcd_addresses
         turn = endpoints.index(self.cluster.leader().etcd)
         while not self.is_done.is_set():
             client = connect(endpoints[turn % len(endpoints)])
@@ -158,12 +149,12 @@ class Load:
                     return
                 time.sleep(0.01)
             node = self.cluster.leader()
-            node.end(signal.SIGKILL)
+            node.stop(signal.SIGKILL)
             self.kills.append(node.name)
             print(f"killed {node.name}, the leader, after {wanted} keys", flush=True)
             time.sleep(1.5)
-            node.start()
-            self.cluster.wait_ready([node])
+            node.start(wait=False)
+            self.cluster.wait_readable([node])
 
     def run(self, kills):
         writers = [
@@ -203,7 +194,7 @@ def stored(client):
 def differences(load, expected_kills):
     """Everything that is not as it must be, as sentences."""
     wrong = list(load.lost)
-    client = connect(load.cluster.endpoints[0])
+    client = connect(load.cluster.etcd_addresses[0])
     found, revision = stored(client)
     client.close()
     for key in load.packages.keys() - found.keys():
@@ -231,7 +222,7 @@ def differences(load, expected_kills):
             wrong.append(f"the watch saw something else at revision {modified}: {key!r}")
 
     hashes = []
-    for endpoint in load.cluster.endpoints:
+    for endpoint in load.cluster.etcd_addresses:
         client = connect(endpoint)
         client.kvstub.Range(rpc.RangeRequest(key=b"k"), timeout=20)  # waits until it has applied
         answer = client.maintenancestub.HashKV(rpc.HashKVRequest(), timeout=60)
@@ -250,12 +241,12 @@ def quiet(failure):
         threading.__excepthook__(failure)
 
 
-def run(system, count, kills):
+def run(checks, system, count, kills):
     threading.excepthook = quiet
     packages = stanzas(count)
     size = sum(map(len, packages.values()))
     print(f"{len(packages)} packages, {size >> 20} MiB, three nodes of {system}", flush=True)
-    with Cluster(system, 3) as cluster:
+    with launch(system, 3) as cluster:
         load = Load(cluster, packages)
         load.run(kills)
         wrong, hashes = differences(load, kills)
@@ -265,20 +256,4 @@ def run(system, count, kills):
     print(f"{len(load.kills)} leaders killed: {' '.join(load.kills)}")
     print(f"{len(load.events)} events watched, resumed {load.resumed} times")
     print(f"HashKV {hashes[0][0]} at revision {hashes[0][1]} on {len(hashes)} nodes")
-    for sentence in wrong[:20]:
-        print(f"WRONG: {sentence}")
-    print(f"{len(wrong)} differences", flush=True)
-    return 1 if wrong else 0
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--system", choices=["martlet", "etcd"], default="martlet")
-    parser.add_argument("--count", type=int, default=60_000, help="how many packages at most")
-    parser.add_argument("--kills", type=int, default=5, help="how often the leader is killed")
-    options = parser.parse_args()
-    return run(options.system, options.count, options.kills)
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    checks.check(f"{len(packages)} packages through kills of the leader", not wrong, "\n".join(wrong[:20]))

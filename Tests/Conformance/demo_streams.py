@@ -8,35 +8,30 @@ a package in their order; all replicas have the same checksums; and once the top
 holds exactly the newest stanza of each package.
 """
 
-import argparse
 import json
 import random
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE / "kafka")]
-sys.dont_write_bytecode = True
+from programs import HERE, PYTHON
+from harness.scenarios import new_cluster
+from demo_load import stanzas
 
-from clients import PYTHON  # noqa: E402
-from cluster import Checks, Cluster  # noqa: E402
-from demo_load import stanzas  # noqa: E402
-
-PROGRAM = HERE / "kafka" / "packages_client.py"
+PROGRAM = HERE / "packages_client.py"
 PARTITIONS = 12
 READERS_MAX = 4
 FETCHED = "martlet_records_fetched_bytes_total"
 
 
-class Racks(Cluster):
+def racks():
     """Each node in a rack of its own, so that consumers can say whose replicas they read."""
-
-    def command(self, node):
-        return [*super().command(node), "--rack", node.name]
+    cluster = new_cluster("martlet", 3)
+    for node in cluster.nodes:
+        node.flags += ["--rack", node.name]
+    return cluster.boot()
 
 
 class Client:
@@ -83,14 +78,14 @@ def disturb(cluster, client, count, seconds, chance):
         node = next((node for node in cluster.nodes if node.kafka == address), None)
         if node is None:
             continue
-        node.end(signal.SIGKILL)
+        node.stop(signal.SIGKILL)
         killed.append(node.name)
         client.tell("grow" if step > 0 else "shrink")
         readers += step
         step = -1 if readers == READERS_MAX else 1 if readers == 1 else step
         time.sleep(1)
-        node.start()
-        cluster.wait_ready([node])
+        node.start(wait=False)
+        cluster.wait_readable([node])
     return killed
 
 
@@ -98,12 +93,12 @@ def replicas(checks, cluster, client, when):
     """Each node's replicas are read from it alone, as a consumer of its own rack does."""
     sums = []
     for node in cluster.nodes:
-        before = node.metric(FETCHED, seconds=10)
+        before = node.metric(FETCHED)
         client.tell("checksums", node.name)
         found = client.answer()
         sums.append(found["checksums"])
         checks.check(f"streams: {when}, {node.name} has answered for its replicas",
-                     node.metric(FETCHED, seconds=10) - before >= found["bytes"])
+                     node.metric(FETCHED) - before >= found["bytes"])
     checks.check(f"streams: {when}, all replicas have the same checksums",
                  sums[0] == sums[1] == sums[2], sums)
 
@@ -111,7 +106,7 @@ def replicas(checks, cluster, client, when):
 def run(checks, count, seconds, pause, policy="compact", seed=1):
     chance = random.Random(seed)
     packages = stanzas(count)
-    with tempfile.TemporaryDirectory(prefix="streams-") as folder, Racks("martlet", 3) as cluster:
+    with tempfile.TemporaryDirectory(prefix="streams-") as folder, racks() as cluster:
         index = Path(folder) / "index"
         index.write_bytes(b"\n\n".join(packages.values()))
         brokers = ",".join(node.kafka for node in cluster.nodes)
@@ -136,20 +131,3 @@ def run(checks, count, seconds, pause, policy="compact", seed=1):
         print(f"{found['hung']} of the readers hung in their library; the others went on")
     checks.check("streams: leaders were killed", killed)
     checks.check("streams: the client ran to its end", code == 0, code)
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--count", type=int, default=60_000, help="how many packages at most")
-    parser.add_argument("--seconds", type=float, default=60, help="how long they are written")
-    parser.add_argument("--pause", type=float, default=3, help="seconds between two kills")
-    parser.add_argument("--policy", choices=["compact", "delete"], default="compact")
-    parser.add_argument("--seed", type=int, default=1, help="of the partitions whose leaders die")
-    options = parser.parse_args()
-    checks = Checks()
-    run(checks, options.count, options.seconds, options.pause, options.policy, options.seed)
-    return checks.summary()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -10,7 +10,6 @@ import json
 import platform
 import re
 import shutil
-import signal
 import subprocess
 import sys
 import time
@@ -18,7 +17,9 @@ from collections import Counter
 from pathlib import Path
 
 from bench import REPORTS
-from load import MARTLET, Cluster, wait_until
+
+from harness import MARTLET, Cluster
+from harness.scenarios import eventually
 
 ALLOCATORS = {"malloc", "calloc", "realloc", "memalign", "posix_memalign", "aligned_alloc"}
 
@@ -56,22 +57,12 @@ def parse(profile):
 
 class CountedCluster(Cluster):
     def __init__(self, count):
-        super().__init__(
-            "martlet", count, ["--shards", "1", "--heartbeat-interval", "500", "--election-timeout", "5000"]
-        )
-
-    def command(self, node):
+        flags = ["--shards", "1", "--heartbeat-interval", "500", "--election-timeout", "5000"]
+        super().__init__(size=count, flags=flags)
         words = ["valgrind", "--tool=callgrind", "--collect-systime=yes", "--compress-strings=no"]
         words += ["--dump-line=no", "--fair-sched=yes", "--instr-atstart=no", "--callgrind-out-file=counts"]
-        return [*words, f"--vgdb-prefix={node.folder}/vgdb", *super().command(node)]
-
-    def start(self, seconds=600):
-        return super().start(seconds)
-
-    def stop(self):
         for node in self.nodes:
-            node.end(signal.SIGKILL)
-        super().stop()
+            node.wrapper = [*words, f"--vgdb-prefix={node.folder}/vgdb"]
 
     def tell(self, command):
         """Sends a monitor command to every node, and returns the mean time at which they got it."""
@@ -101,14 +92,14 @@ class CountedCluster(Cluster):
 
 def measure(nodes, requests):
     found = {}
-    with CountedCluster(nodes) as cluster:
+    with CountedCluster(nodes).boot(600) as cluster:
         create = ["topic", "create", "bench", "--partitions", 1, "--replicas", nodes]
-        wait_until(lambda: cluster.cli(*create, check=False).returncode == 0, 120)
+        eventually(lambda: cluster.cli(*create, check=False).returncode == 0, 120)
         cluster.tell("instrumentation on")
         for name, words in OPERATIONS.items():
             load = ["bench", *words, "--outstanding", 1, "--count"]
             # Translating new code stalls the nodes, which can cause timeouts or an election.
-            wait_until(lambda load=load: cluster.cli(*load, 200, check=False).returncode == 0, 600)
+            eventually(lambda load=load: cluster.cli(*load, 200, check=False).returncode == 0, 600)
             busy, seconds = cluster.count(cluster.cli, *load, requests)
             idle, idle_seconds = cluster.count(time.sleep, 3)
             for kind in TOLERANCES:

@@ -13,7 +13,6 @@ import http.client
 import json
 import queue
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -25,9 +24,6 @@ from pathlib import Path
 
 from harness import Cluster, EtcdClient, Node, Process, rpc, wait_until
 from harness.admin import AdminAPI
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Conformance"))
-from cluster import Cluster as PeerCluster  # noqa: E402
 
 ROUTE = "flag-sets/bench"
 TARGET_MS = 100
@@ -111,7 +107,7 @@ def martlet(options: argparse.Namespace, folder: Path) -> None:
 
 
 def etcd(options: argparse.Namespace) -> None:
-    with PeerCluster("etcd", 3) as cluster:
+    with Cluster(system="etcd").boot() as cluster:
         clients = [EtcdClient(node.etcd) for node in cluster.nodes]
         measure(
             [

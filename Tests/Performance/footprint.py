@@ -7,9 +7,11 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from load import MARTLET, SYSTEMS, Cluster, Stubs, bench_outcome, rpc, start_bench
+from load import MARTLET, SYSTEMS, Stubs, bench_outcome, rpc, start_bench
 
-from cluster import etcd_binary
+from harness import etcd_program
+from harness.footprint import cpu_seconds, resident_bytes
+from harness.scenarios import new_cluster
 
 
 def is_ready(node):
@@ -24,7 +26,7 @@ def is_ready(node):
 def start(node, seconds=120):
     """Starts the node; seconds until it says that it is healthy."""
     began = time.monotonic()
-    node.start()
+    node.start(wait=False)
     while not is_ready(node):
         if not node.is_running or time.monotonic() - began > seconds:
             raise RuntimeError(f"the node is not ready: {node.log[-2000:]}")
@@ -36,16 +38,16 @@ def rest(system, rounds, seconds):
     """On an empty directory: ready after, then what it takes at rest."""
     times = []
     for _ in range(rounds):
-        with Stopping(Cluster(system, 1)) as cluster:
+        with new_cluster(system) as cluster:
             node = cluster.nodes[0]
             times.append(start(node))
             if len(times) == rounds:
                 time.sleep(2)
-                before, began = node.cpu_seconds, time.monotonic()
+                before, began = cpu_seconds(node), time.monotonic()
                 time.sleep(seconds)
-                share = (node.cpu_seconds - before) / (time.monotonic() - began)
-                resident = node.resident_bytes
-    binary = MARTLET if system == "martlet" else Path(etcd_binary("etcd"))
+                share = (cpu_seconds(node) - before) / (time.monotonic() - began)
+                resident = resident_bytes(node)
+    binary = MARTLET if system == "martlet" else Path(etcd_program("etcd"))
     return {
         "ready on an empty directory, ms": statistics.median(times) * 1000,
         "resident at rest, MiB": resident / (1 << 20),
@@ -56,19 +58,19 @@ def rest(system, rounds, seconds):
 
 def full(system, keys):
     """With many keys: memory a key, and ready after a crash."""
-    with Stopping(Cluster(system, 1)) as cluster:
+    with new_cluster(system) as cluster:
         node = cluster.nodes[0]
         start(node)
-        empty = node.resident_bytes
+        empty = resident_bytes(node)
         outcome = bench_outcome(start_bench(
             [node.etcd], "put", "--connections", 4, "--outstanding", 100, "--key-bytes", 64,
             "--key-space", keys, "--count", keys))
-        loaded = node.resident_bytes
+        loaded = resident_bytes(node)
         if count(node) != keys:
             raise RuntimeError(f"{system}: {count(node)} keys of {keys} were put")
-        node.end(signal.SIGKILL)
+        node.stop(signal.SIGKILL)
         crashed = start(node)
-        resident = node.resident_bytes
+        resident = resident_bytes(node)
         # All were acknowledged. etcd 3.5.1 may lose some in a crash (etcd-io/etcd#13766).
         missing = keys - count(node)
         if missing and system == "martlet":
@@ -89,17 +91,6 @@ def count(node):
         return stubs.kv.Range(request, timeout=120).count
     finally:
         stubs.close()
-
-
-class Stopping:
-    def __init__(self, cluster):
-        self.cluster = cluster
-
-    def __enter__(self):
-        return self.cluster
-
-    def __exit__(self, *_):
-        self.cluster.stop()
 
 
 def measure(keys, rounds, seconds):

@@ -2,6 +2,7 @@
 system and can also send at a fixed rate. Each run is checked: nothing refused, every put a revision."""
 
 import json
+import os
 import re
 import resource
 import statistics
@@ -10,12 +11,16 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "Tests/Conformance"), str(ROOT / "Tests/Conformance/etcd")]
+sys.path[:0] = [str(ROOT / "Tests/Conformance/suite"), str(ROOT / "Tests/Conformance/etcd")]
 sys.dont_write_bytecode = True
+# Commands under test must not use the caller's contexts.
+os.environ.update(MARTLET_CONTEXTS=os.devnull, MARTLET_CONTEXT="")
 
 import etcd3.etcdrpc as rpc  # noqa: E402
 
-from cluster import MARTLET, Cluster, etcd_binary, wait_until  # noqa: E402, F401
+from harness import MARTLET  # noqa: E402
+from harness.footprint import total_cpu_seconds  # noqa: E402
+from harness.scenarios import new_cluster  # noqa: E402
 from frames import message  # noqa: E402
 from raw import Stubs  # noqa: E402
 
@@ -40,14 +45,14 @@ class Subject:
     def __init__(self, system, count, flags=(), binary=None, prepare=None):
         """`prepare` is called with each node before it starts."""
         self.system = system
-        self.cluster = Cluster(system, count, flags)
+        self.cluster = new_cluster(system, count, flags)
         for node in self.cluster.nodes:
             if binary:
-                node.command[0] = str(binary)
+                node.binary = binary
             if prepare:
                 prepare(node)
-        self.cluster.start()
-        self.stubs = [Stubs(endpoint) for endpoint in self.cluster.endpoints]
+        self.cluster.boot()
+        self.stubs = [Stubs(endpoint) for endpoint in self.cluster.etcd_addresses]
         for index in range(count):
             self.stubs[0].kv.Put(rpc.PutRequest(key=key_of(index), value=VALUE), timeout=10)
 
@@ -64,14 +69,14 @@ class Subject:
     def stop(self):
         for stubs in self.stubs:
             stubs.close()
-        self.cluster.stop()
+        self.cluster.close()
 
     def measured(self, requests, are_puts, body):
         """Runs `body`; what it cost in µs of the servers' and the clients' CPU per request."""
-        before, revision = self.cluster.cpu_seconds, self.revision
+        before, revision = total_cpu_seconds(self.cluster), self.revision
         clients_before = clients_cpu_seconds()
         outcome = body()
-        cpu = (self.cluster.cpu_seconds - before) / requests(outcome) * 1e6
+        cpu = (total_cpu_seconds(self.cluster) - before) / requests(outcome) * 1e6
         client_cpu = (clients_cpu_seconds() - clients_before) / requests(outcome) * 1e6
         grown = self.revision - revision
         expected = requests(outcome) if are_puts else 0
@@ -184,7 +189,7 @@ def start_bench(endpoints, op, *options):
 def bench(subject, work, *options):
     """`martlet bench kv` over all nodes."""
     def run():
-        return bench_outcome(start_bench(subject.cluster.endpoints, work.op, *options))
+        return bench_outcome(start_bench(subject.cluster.etcd_addresses, work.op, *options))
 
     outcome, cpu, client_cpu = subject.measured(
         lambda outcome: outcome["answered"], work.are_puts, run)

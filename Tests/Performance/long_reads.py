@@ -15,6 +15,7 @@ import etcd3.etcdrpc as rpc
 import grpc
 
 from load import SYSTEMS, Subject, bench_outcome, key_of, start_bench
+from harness.footprint import resident_bytes
 
 PAGE = 1_000
 PUTS_A_SECOND = 500
@@ -29,7 +30,7 @@ class Peak:
 
     def begin(self):
         (self.folder / "clear_refs").write_text("5")
-        self.before = self.node.resident_bytes
+        self.before = resident_bytes(self.node)
 
     @property
     def grown_mib(self):
@@ -95,7 +96,7 @@ def measure(keys, seconds):
         subjects = [stack.enter_context(Subject(system, 1)) for system in SYSTEMS]
         for subject in subjects:
             bench_outcome(start_bench(
-                subject.cluster.endpoints, "put", "--connections", 4, "--outstanding", 100,
+                subject.cluster.etcd_addresses, "put", "--connections", 4, "--outstanding", 100,
                 "--key-space", keys, "--count", keys))
         # The disk has taken in what was loaded before anybody is measured.
         os.sync()
@@ -117,7 +118,7 @@ def middle(rounds):
 
 
 def puts(subject, seconds):
-    return start_bench(subject.cluster.endpoints, "put", "--rate", PUTS_A_SECOND, "--duration", seconds,
+    return start_bench(subject.cluster.etcd_addresses, "put", "--rate", PUTS_A_SECOND, "--duration", seconds,
                        "--connections", 2, "--outstanding", 500)
 
 
@@ -130,7 +131,7 @@ def during(subject, read, keys, seconds):
         nonlocal reads, failure
         options = [("grpc.max_receive_message_length", -1)]
         try:
-            with grpc.insecure_channel(subject.cluster.endpoints[0], options=options) as channel:
+            with grpc.insecure_channel(subject.cluster.etcd_addresses[0], options=options) as channel:
                 while not stop.is_set():
                     read(channel, keys)
                     reads += 1

@@ -16,7 +16,7 @@ class Nats(Peer):
 
     def __init__(self, count, sync=None):
         self.sync = sync
-        super().__init__("nats", count)
+        super().__init__(size=count, system="nats")
 
     def command(self, node):
         routes = ", ".join(f'"nats://{other.peer}"' for other in self.nodes)
@@ -34,7 +34,7 @@ class Nats(Peer):
     def client(self):
         return Connection(self.nodes[0].etcd, len(self.nodes))
 
-    def wait_ready(self, nodes, seconds=60):
+    def wait_readable(self, nodes, seconds=60):
         """Until a stream can be made on all servers, which needs a leader that has heard from each."""
         # It stays, and is never written to.
         stream = {"name": "ready", "storage": "memory", "num_replicas": len(self.nodes)}

@@ -8,24 +8,25 @@ for one stream go together, then those for the next, as `martlet bench stream` s
 import collections
 import itertools
 import select
-import signal
 import socket
 import time
 
-from cluster import Cluster
+from harness import Cluster, Node
 
 # Records arrive by then, or the run is void: 1,000 that are synced one by one took 8 s on a busy disk.
 ANSWER_SECONDS = 60
 
 
-class Peer(Cluster):
-    """It has a `client`, which can make streams and `pieces` to publish."""
+class PeerNode(Node):
+    @property
+    def command(self):
+        return self.cluster.command(self)
 
-    def stop(self):
-        # In good order it takes up to a minute for 1,000 streams.
-        for node in self.nodes:
-            node.end(signal.SIGKILL)
-        super().stop()
+
+class Peer(Cluster):
+    """It has a `command` for each node, and a `client`, which can make streams and `pieces` to publish."""
+
+    node_class = PeerNode
 
 
 def connect(address):

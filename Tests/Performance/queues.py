@@ -15,8 +15,11 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 from bench import machine  # noqa: E402
-from cluster import Cluster, Node  # noqa: E402
 from rabbit import INSTALLED, Rabbit  # noqa: E402
+
+from harness import Cluster, Node  # noqa: E402
+from harness.footprint import total_cpu_seconds  # noqa: E402
+from harness.scenarios import launch  # noqa: E402
 
 JARS = f"{Path(sys.prefix) / 'java'}/*:{INSTALLED.parent / 'share/java/amqp-client.jar'}"
 
@@ -52,7 +55,7 @@ def measure(cluster: Cluster, system: str, classes: str, size: int, warm_up: int
             for second, line in enumerate(load.stdout or ()):
                 nanoseconds, count = map(int, line.split())
                 if count > 0:
-                    samples.append((nanoseconds / 1e9, count, cluster.cpu_seconds))
+                    samples.append((nanoseconds / 1e9, count, total_cpu_seconds(cluster)))
                 if len(samples) > warm_up + seconds or second > 60 + warm_up + seconds:
                     break
         finally:
@@ -77,9 +80,9 @@ def main() -> None:
         source = Path(__file__).with_name("QueueLoad.java")
         subprocess.run(["javac", "-cp", JARS, "-d", classes, source], check=True)
         for size in sizes:
-            with Cluster("martlet", 3) as cluster:
+            with launch("martlet", 3) as cluster:
                 ours = measure(cluster, "martlet", classes, size, warm_up, seconds)
-            with QuorumQueues(3) as cluster:
+            with QuorumQueues(3).boot() as cluster:
                 theirs = measure(cluster, "rabbitmq", classes, size, warm_up, seconds)
             cells = [f"{run.per_second:,.0f} | {run.server_microseconds:.1f}" for run in (ours, theirs)]
             print(

@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 from load import ROOT
-from cluster import free_port
+from harness import free_port
 from peer import Peer, Piece, connect
 
 INSTALLED = ROOT / ".build-venv-streams" / "rabbitmq" / "usr" / "lib"
@@ -43,7 +43,7 @@ class Rabbit(Peer):
             # Else the server is a child of its script, which is then what is measured and ended.
             "RUNNING_UNDER_SYSTEMD": "true",
         }
-        super().__init__("rabbitmq", count)
+        super().__init__(size=count, system="rabbitmq")
         self.environment["HOME"] = str(self.folder)
         secret = self.folder / ".erlang.cookie"
         secret.write_text("bench")
@@ -66,25 +66,25 @@ class Rabbit(Peer):
             "MNESIA_BASE": node.data, "LOG_BASE": node.folder, "CONFIG_FILE": node.folder / "rabbitmq.conf",
             "ENABLED_PLUGINS_FILE": node.folder / "plugins",
         }
-        node.environment = self.environment | {f"RABBITMQ_{name}": str(value)
-                                               for name, value in settings.items()}
+        node.env = self.environment | {f"RABBITMQ_{name}": str(value)
+                                       for name, value in settings.items()}
         return [str(INSTALLED / "rabbitmq" / "bin" / "rabbitmq-server")]
 
-    def start(self, seconds=120):
+    def boot(self, seconds=120):
         self.daemon = subprocess.Popen([str(ERLANG / "epmd")], env=self.environment,
                                        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        return super().start(seconds)
+        return super().boot(seconds)
 
     def client(self):
         return Client(self.nodes)
 
-    def stop(self):
+    def close(self):
         if self.daemon:
             self.daemon.kill()
             self.daemon.wait()
-        super().stop()
+        super().close()
 
-    def wait_ready(self, nodes, seconds=120):
+    def wait_readable(self, nodes, seconds=120):
         """Until each node takes part in a cluster of all, and lets clients in."""
         deadline = time.monotonic() + seconds
         for node in nodes:

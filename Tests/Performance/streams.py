@@ -25,7 +25,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 from bench import write  # noqa: E402
 from load import ROOT, median  # noqa: E402
-from cluster import MARTLET, Cluster  # noqa: E402
+from harness import MARTLET  # noqa: E402
+from harness.footprint import most_resident_bytes, resident_bytes, total_cpu_seconds  # noqa: E402
+from harness.scenarios import launch, new_cluster  # noqa: E402
 from nats import Nats  # noqa: E402
 from peer import publish  # noqa: E402
 from rabbit import Rabbit  # noqa: E402
@@ -97,9 +99,9 @@ class Topic:
 
 
 def measured(cluster, body):
-    before = cluster.cpu_seconds
+    before = total_cpu_seconds(cluster)
     outcome = body()
-    return outcome, cluster.cpu_seconds - before
+    return outcome, total_cpu_seconds(cluster) - before
 
 
 def settle(cluster, seconds=60):
@@ -107,10 +109,10 @@ def settle(cluster, seconds=60):
 
     Nodes that are never that idle, as in a debug build, are given up on after `seconds`.
     """
-    before, now, deadline = 0, cluster.cpu_seconds, time.monotonic() + seconds
+    before, now, deadline = 0, total_cpu_seconds(cluster), time.monotonic() + seconds
     while now - before > 0.03 and time.monotonic() < deadline:
         time.sleep(0.5)
-        before, now = now, cluster.cpu_seconds
+        before, now = now, total_cpu_seconds(cluster)
 
 
 def by_martlet(cluster, size, seconds, op="produce"):
@@ -199,7 +201,7 @@ def produce(amounts):
     for nodes in (1, 3):
         results = {}
         for _ in range(amounts.rounds):
-            with Cluster("martlet", nodes) as cluster:
+            with launch("martlet", nodes) as cluster:
                 warm(cluster, amounts)
                 for durability in amounts.durabilities:
                     settings = [f"durability={durability}"]
@@ -245,7 +247,7 @@ def many_against_one(amounts):
              " Each run is held against that of one partition in its round.", "",
              f"| nodes | durability | record | {LONG_HEADS} |", "|---" * 12 + "|"]
     for nodes, rounds in ((1, amounts.rounds), (3, 2 * amounts.rounds - 1)):
-        with Cluster("martlet", nodes) as cluster:
+        with launch("martlet", nodes) as cluster:
             warm(cluster, amounts)
             for durability in amounts.durabilities:
                 for size in amounts.sizes:
@@ -266,7 +268,7 @@ def long_run(cluster, partitions, settings, load):
     with Topic(cluster, partitions, settings) as topic:
         run = load()
         run.journal = max(map(journal_bytes, cluster.nodes))
-        run.memory = max(node.most_resident_bytes for node in cluster.nodes)
+        run.memory = max(most_resident_bytes(node) for node in cluster.nodes)
         run.used = topic.partitions_with_records
     return run
 
@@ -310,7 +312,7 @@ def all_alike(amounts):
              f"| nodes | load | {LONG_HEADS} |", "|---" * 11 + "|"]
     for nodes in (1, 3):
         for name, load in loads.items():
-            with Cluster("martlet", nodes) as cluster:
+            with launch("martlet", nodes) as cluster:
                 warm(cluster, amounts)
                 rows = long_rows(cluster, amounts.rounds, (), lambda partitions: load(cluster, partitions))
             lines += [f"| {nodes} | {name} | {row} |" for row in rows]
@@ -329,7 +331,7 @@ def journal_bytes(node):
 def away(amounts):
     """A node that stands still for a moment lacks the snapshots of all partitions, while producers go on."""
     total = 8 * amounts.written_bytes
-    with Cluster("martlet", 3) as cluster, Topic(cluster, 1000), ThreadPoolExecutor() as pool:
+    with launch("martlet", 3) as cluster, Topic(cluster, 1000), ThreadPoolExecutor() as pool:
         load = pool.submit(by_rdkafka, cluster, 1024, total, 1000)
         wait([load], amounts.seconds)
         cluster.nodes[2].process.send_signal(signal.SIGSTOP)
@@ -339,7 +341,7 @@ def away(amounts):
         while wait([load], 0.5).not_done:
             longest = max(longest, *map(journal_bytes, cluster.nodes))
         result = load.result()
-        most = max(node.most_resident_bytes for node in cluster.nodes)
+        most = max(most_resident_bytes(node) for node in cluster.nodes)
     return ["### A node that was away", "",
             f"One of three is frozen for 2 s while {total / 1e9:g} GB are written to 1,000 partitions:"
             f" {result.megabytes:.0f} MB/s; the longest journal at any time has {longest >> 20} MiB, the largest"
@@ -354,15 +356,15 @@ def killed(amounts):
              "| partitions | its journal, MiB | until each has a leader, s | the most memory, MiB | once it rests |",
              "|---|---|---|---|---|"]
     for partitions in (1, 1000):
-        with Cluster("martlet", 1) as cluster, Topic(cluster, partitions):
+        with launch("martlet", 1) as cluster, Topic(cluster, partitions):
             node = cluster.nodes[0]
             by_rdkafka(cluster, 1024, total, partitions, spread=SCATTERED)
-            node.end(signal.SIGKILL)
+            node.stop(signal.SIGKILL)
             journal = journal_bytes(node)
             seconds = start_again(cluster)
             settle(cluster)
-            lines.append(f"| {partitions:,} | {journal >> 20} | {seconds:.1f} | {node.most_resident_bytes >> 20}"
-                         f" | {node.resident_bytes >> 20} |")
+            lines.append(f"| {partitions:,} | {journal >> 20} | {seconds:.1f} | {most_resident_bytes(node) >> 20}"
+                         f" | {resident_bytes(node) >> 20} |")
     return lines
 
 
@@ -392,7 +394,7 @@ def read(cluster, total, tool, tries=3):
 
 def reads(nodes, partitions, total, flags):
     """Of one new cluster, by each tool in turn; three times, as one takes a fraction of a second."""
-    with Cluster("martlet", nodes, flags) as cluster, Topic(cluster, partitions):
+    with launch("martlet", nodes, flags) as cluster, Topic(cluster, partitions):
         by_rdkafka(cluster, 1024, total, partitions)
         settle(cluster)
         tools = (lambda: by_martlet(cluster, 1024, 0, "consume"),
@@ -437,7 +439,7 @@ def by_client(cluster, partitions, size, seconds):
 
 MARTLET_SYNCED = "Martlet, synced"
 SYSTEMS = {
-    MARTLET_SYNCED: lambda nodes: Cluster("martlet", nodes),
+    MARTLET_SYNCED: lambda nodes: new_cluster("martlet", nodes),
     "NATS, sync_interval always": lambda nodes: Nats(nodes, "always"),
     "NATS, its default": Nats,
     "RabbitMQ, which never syncs": Rabbit,
@@ -466,7 +468,7 @@ def beside_peers(amounts):
         results = {}
         for turn in range(amounts.rounds):
             for name in rotated(list(SYSTEMS), turn):
-                with SYSTEMS[name](nodes) as cluster:
+                with SYSTEMS[name](nodes).boot() as cluster:
                     for partitions, size, result in of_system(cluster, amounts):
                         results.setdefault((partitions, size), {}).setdefault(name, []).append(result)
                         show(nodes, partitions, size, name, f"{result.rate:,.0f}/s",
@@ -497,11 +499,11 @@ def peers_table(nodes, results):
 def start_again(cluster):
     """Seconds from the start of all nodes until each partition has a leader."""
     for node in cluster.nodes:
-        node.end()
+        node.stop()
     began = time.monotonic()
     for node in cluster.nodes:
-        node.start()
-    cluster.wait_ready(cluster.nodes)
+        node.start(wait=False)
+    cluster.wait_readable(cluster.nodes)
     while any(one["without_leader"] for one in json.loads(martlet(cluster, "topic", "list", "-o", "json"))):
         time.sleep(0.1)
     return time.monotonic() - began
@@ -520,7 +522,7 @@ def at_rest(amounts):
     """Many partitions on three nodes that nobody uses, and starts with them."""
     count = amounts.idle_partitions
     topics = {f"idle{number}": min(1000, count - number) for number in range(0, count, 1000)}
-    with Cluster("martlet", 3) as cluster:
+    with launch("martlet", 3) as cluster:
         for name, partitions in topics.items():
             martlet(cluster, "topic", "create", name, "--partitions", partitions)
         # Their replicas make their folders.
@@ -528,7 +530,7 @@ def at_rest(amounts):
         time.sleep(10)
         # Long enough for a look at retention, which with so many partitions comes every 25 s.
         _, cpu = measured(cluster, lambda: time.sleep(50))
-        memory = max(node.resident_bytes for node in cluster.nodes)
+        memory = max(resident_bytes(node) for node in cluster.nodes)
         empty = start_again(cluster)
         fill(cluster, topics)
         filled = start_again(cluster)
@@ -551,9 +553,9 @@ def memory(amounts):
     for nodes in amounts.nodes:
         most = []
         for load in loads:
-            with Cluster("martlet", nodes) as cluster, Topic(cluster, 1000):
+            with launch("martlet", nodes) as cluster, Topic(cluster, 1000):
                 load(cluster)
-                most.append(max(node.most_resident_bytes for node in cluster.nodes) >> 20)
+                most.append(max(most_resident_bytes(node) for node in cluster.nodes) >> 20)
         lines.append(f"| {nodes} | 1,000 | {' | '.join(map(str, most))} |")
     return lines
 

@@ -12,10 +12,10 @@ from pathlib import Path
 from bench import REPORTS
 from cache import KEYS as CACHE_KEYS
 from cache import servers
-from cluster import address
 from load import PUT, ROOT, Subject, bench, rpc
 
 import harness
+from harness import free_address
 from harness.values import process_figure
 
 KEYS, ATTEMPTS = 10_000, 3
@@ -36,26 +36,18 @@ def go_client():
 def add_tls_listeners(system, options, node):
     """Adds the addresses `etcd_tls` and `kafka_tls`. The other listeners and the peers stay plaintext."""
     cert, key = options.authority.issue(node.name, "IP:127.0.0.1")
-    node.etcd_tls, node.kafka_tls = address(), address()
+    node.etcd_tls, node.kafka_tls = free_address(), free_address()
     if system == "etcd":
-        node.command[node.command.index("--listen-client-urls") + 1] += f",https://{node.etcd_tls}"
-        node.command += ["--cert-file", cert, "--key-file", key]
+        node.flags += ["--listen-client-urls", f"{node.url},https://{node.etcd_tls}"]
+        node.flags += ["--cert-file", cert, "--key-file", key]
         # On a TLS port that also serves HTTP, etcd passes gRPC through Go's slower HTTP server.
-        usage = harness.run(node.command[0], "--help", check=False)
+        usage = harness.run(node.binary, "--help", check=False)
         if "--listen-client-http-urls" in usage.stdout + usage.stderr:
-            node.command += ["--listen-client-http-urls", f"http://{node.http}"]
+            node.flags += ["--listen-client-http-urls", f"http://{node.http}"]
         return
     for protocol, place in {"etcd": node.etcd_tls, "kafka": node.kafka_tls}.items():
         listener = f"protocol={protocol},name=tls,address={place},cert-file={cert},key-file={key}"
-        node.command += ["--listener", listener]
-
-
-class TemporarySubject(Subject):
-    def stop(self):
-        # A graceful shutdown waits for leadership transfers, and saves data that is about to be deleted.
-        for node in self.cluster.nodes:
-            node.end(signal.SIGKILL)
-        super().stop()
+        node.flags += ["--listener", listener]
 
 
 def start(system, nodes, options, *flags, tls=False):
@@ -63,7 +55,7 @@ def start(system, nodes, options, *flags, tls=False):
     flags += ("--shards", "1") if system == "one-shard" else ()
     prepare = partial(add_tls_listeners, system, options) if tls else None
     kind = "etcd" if system == "etcd" else "martlet"
-    return TemporarySubject(kind, nodes, flags, options.binaries.get(system), prepare)
+    return Subject(kind, nodes, flags, options.binaries.get(system), prepare)
 
 
 def evict(folders):
@@ -179,7 +171,7 @@ def failover(system, options):
         request, resumed, calls = PUT.request(b"failover"), threading.Event(), []
         put(request, timeout=30)
         killed = time.monotonic()
-        leader.end(signal.SIGKILL)
+        leader.stop(signal.SIGKILL)
         while time.monotonic() < killed + 30:
             # gRPC cancels a call that nothing refers to.
             calls.append(put.future(request, timeout=2))

@@ -15,12 +15,12 @@ from pathlib import Path
 from bench import REPORTS
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
-from load import wait_until
 from sdk_streams import compile_peer
 from target_keys import evict, fill, named, run, start
 
 import harness
 from harness.java import JARS
+from harness.scenarios import eventually
 
 PARTITIONS, RECORD_BYTES, PACED_RATE = 12, 1024, 500
 
@@ -69,11 +69,11 @@ class Topic:
         return cls(nodes[0].kafka, pids, lambda _: folders, len(nodes), tls=ca and (nodes[0].kafka_tls, ca))
 
     def __enter__(self):
-        if not wait_until(lambda: len(self.admin.list_topics(timeout=60).brokers) == self.brokers, 60):
+        if not eventually(lambda: len(self.admin.list_topics(timeout=60).brokers) == self.brokers, 60):
             raise RuntimeError(f"{self.address} does not have {self.brokers} brokers")
         topic = NewTopic(self.name, PARTITIONS, self.brokers, config=self.settings)
         self.admin.create_topics([topic])[self.name].result(60)
-        if not wait_until(self.is_balanced, 120):
+        if not eventually(self.is_balanced, 120):
             self.__exit__()
             raise RuntimeError(f"{self.address} did not spread the leaders evenly")
         # Only one broker has answered, and the others may not know the topic yet.
@@ -197,7 +197,7 @@ def topic_on(system, options, tls=False):
     with Topic(options.kafka, options.kafka_pids, folders, 3, {"min.insync.replicas": "2"}, secure) as topic:
         yield topic
     # Brokers delete files in the background, and the next run would first sync gigabytes of them.
-    wait_until(lambda: not replicas(topic.name), 5)
+    eventually(lambda: not replicas(topic.name), 5)
 
 
 def warm_kafka(options):

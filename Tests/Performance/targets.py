@@ -20,11 +20,10 @@ import target_keys
 import target_streams
 from bench import REPORTS, machine
 from chart import chart
-from load import MARTLET, etcd_binary
 from streams import rotated
 from target_rows import number, summarize, table
 
-from harness import Authority
+from harness import MARTLET, Authority, etcd_program
 from harness.cache import VALKEY_SERVER
 
 # Each part's measurement and peer.
@@ -95,7 +94,7 @@ def check_peers(parser, options):
             parser.error(f"--kafka-pids: {pid} is not a process of this user")
     if "cache" in options.parts and not VALKEY_SERVER:
         parser.error("the part 'cache' needs Valkey: run `make setup`, or choose other --parts")
-    programs = {"martlet": MARTLET, "etcd": options.etcd or etcd_binary("etcd")}
+    programs = {"martlet": MARTLET, "etcd": options.etcd or etcd_program("etcd")}
     programs |= {"older": options.older, "valkey": VALKEY_SERVER}
     options.binaries = {
         system: os.path.abspath(shutil.which(name) or parser.error(f"{name} is not a program"))

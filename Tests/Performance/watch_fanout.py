@@ -12,11 +12,12 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "Conformance")]
+sys.path[:0] = [str(HERE), str(HERE.parent / "Conformance" / "suite")]
 
 import etcd3.etcdrpc as rpc  # noqa: E402
 import grpc  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from harness.footprint import cpu_seconds  # noqa: E402
+from harness.scenarios import launch  # noqa: E402
 
 STREAMS = 10
 
@@ -59,7 +60,7 @@ def wait(what, holds, seconds=60):
 
 def measure(system, watchers, puts):
     """CPU microseconds of the server for each event delivered."""
-    with Cluster(system) as cluster:
+    with launch(system) as cluster:
         node = cluster.nodes[0]
         channels = [grpc.insecure_channel(node.etcd, options=[("x", i)]) for i in range(STREAMS)]
         listeners = [Listener(channel, watchers // STREAMS) for channel in channels]
@@ -67,11 +68,11 @@ def measure(system, watchers, puts):
             listener.start()
         wait("the watches", lambda: sum(each.created for each in listeners) == watchers)
         kv = rpc.KVStub(channels[0])
-        began = node.cpu_seconds
+        began = cpu_seconds(node)
         for number in range(puts):
             kv.Put(rpc.PutRequest(key=b"watched", value=b"%d" % number * 64), timeout=30)
         wait("the events", lambda: sum(each.events for each in listeners) >= watchers * puts)
-        spent = node.cpu_seconds - began
+        spent = cpu_seconds(node) - began
         heard = sum(each.events for each in listeners)
         for listener in listeners:
             listener.end()

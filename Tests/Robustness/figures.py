@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "Conformance")]
+sys.path[:0] = [str(HERE), str(HERE.parent / "Conformance" / "suite")]
 sys.dont_write_bytecode = True
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 
@@ -36,7 +36,7 @@ class Writers:
         self.successes = [[] for _ in range(count)]
         history = History(folder / "figures.history")
         self.clients = [
-            Client(history, "figures", number, cluster.endpoints) for number in range(count)
+            Client(history, "figures", number, cluster.etcd_addresses) for number in range(count)
         ]
         self.threads = [
             threading.Thread(target=self.write, args=(number,)) for number in range(count)
@@ -87,12 +87,12 @@ def failover(cluster, folder, kills):
         time.sleep(0.5)
         leader = cluster.leader()
         killed = time.monotonic()
-        leader.end(signal.SIGKILL)
+        leader.stop(signal.SIGKILL)
         while None in (found := writers.since(killed)) and time.monotonic() < killed + 30:
             time.sleep(0.02)
         waits += [wait if wait is not None else 30 for wait in found]
-        leader.start()
-        cluster.wait_ready([leader])
+        leader.start(wait=False)
+        cluster.wait_readable([leader])
     writers.end()
     p50, p99 = statistics.median(waits), share(waits, 99)
     print(f"failover: {kills} kills of the leader, {len(waits)} waits: p50 {p50:.2f} s, "
@@ -212,7 +212,7 @@ def main():
     from shim import compile_library
 
     library = compile_library(folder) if options.what == "slow" else None
-    with IsolatedCluster(options.system, library) as cluster:
+    with IsolatedCluster(options.system, library).boot() as cluster:
         if options.what == "failover":
             passed = failover(cluster, folder, options.kills)
         else:

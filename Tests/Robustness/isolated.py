@@ -1,36 +1,42 @@
 """Three nodes, each on a host of its own (a network namespace) and on a disk of its own."""
 
-import os
 import time
 from pathlib import Path
 
 import etcd3.etcdrpc as rpc
 import grpc
 
-from cluster import ROLES, Cluster, Node
 from disks import Disk
+from harness import Cluster, Node
 from isolation import Host
 from shim import Shim
 
-PORTS = dict(zip(ROLES, (2379, 2380, 9092, 8080)))
+PORTS = {"etcd": 2379, "peer": 2380, "kafka": 9092, "http": 8080}
 
 # How a node ends that finds its storage broken: by itself, and it says so.
 ORDERLY_EXIT = 1
 
 
 class IsolatedNode(Node):
-    def __init__(self, name, folder, roles, host, disk, shim):
-        super().__init__(name, folder, roles)
-        self.host = host
-        self.disk = disk
-        self.shim = shim
+    def __init__(self, cluster, name, _ports):
+        super().__init__(cluster, name)
+        self.host = Host(name, len(cluster.nodes) + 1)
+        self.disk = Disk(self.folder, spare_mebibytes=2 if name in cluster.undersized else None)
+        self.shim = Shim(cluster.library, self.folder / "faults") if cluster.library else None
+        self.env = self.shim.environment if self.shim else {}
+        self.data = self.folder / "disk" / "data"
+        self.hosts, self.ports = dict.fromkeys(PORTS, self.host.address), PORTS
+        # A process of its own, not a child of nsenter: signals go to the node.
+        self.wrapper = self.host.prefix
         self.stops = []
-        if shim:
-            self.environment = {**os.environ, **shim.environment}
 
     @property
-    def data(self):
-        return self.folder / "disk" / "data"
+    def log(self):
+        return (self.folder / "log").read_text(errors="replace")
+
+    def stop(self, *how):
+        super().stop(*how)
+        self.process = None
 
     @property
     def is_frozen(self):
@@ -47,30 +53,20 @@ class IsolatedNode(Node):
 
 
 class IsolatedCluster(Cluster):
+    node_class = IsolatedNode
+
     def __init__(self, system, library=None, undersized=(), flags=()):
         self.library = library
         self.undersized = undersized
-        super().__init__(system, 3, flags)
+        super().__init__(system=system, flags=flags)
 
-    def make_node(self, number, folder):
-        name = f"n{number}"
-        host = Host(name, number)
-        disk = Disk(folder, spare_mebibytes=2 if name in self.undersized else None)
-        shim = Shim(self.library, folder / "faults") if self.library else None
-        roles = {role: f"{host.address}:{port}" for role, port in PORTS.items()}
-        return IsolatedNode(name, folder, roles, host, disk, shim)
-
-    def command(self, node):
-        # A process of its own, not a child of nsenter: signals go to the node.
-        return [*node.host.prefix, *super().command(node)]
-
-    def stop(self):
+    def close(self):
         for node in self.nodes:
-            node.end(how=9)
+            node.kill()
         for node in self.nodes:
             node.disk.remove()
             node.host.remove()
-        super().stop()
+        super().close()
 
     def others(self, node):
         return [other for other in self.nodes if other is not node]

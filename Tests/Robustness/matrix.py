@@ -66,12 +66,12 @@ class Row:
                 self.traffic.wait()
             self.keep_logs()
             self.nemesis.end()
-            self.cluster.stop()
+            self.cluster.close()
         return self.judge()
 
     def attack(self):
         self.nemesis.prepare()
-        self.cluster.start()
+        self.cluster.boot()
         self.start_traffic()
         self.strike()
         self.whole.write(healed=time.monotonic_ns())
@@ -84,13 +84,13 @@ class Row:
         time.sleep(HEALTHY_SECONDS)
         self.nemesis.inflict(time.monotonic() + self.options.seconds)
         self.nemesis.heal()
-        self.cluster.wait_ready(self.cluster.nodes)
+        self.cluster.wait_readable(self.cluster.nodes)
         if not self.nemesis.effects and not self.nemesis.is_harmless:
             self.complaints.append("nothing was to be seen of the faults")
 
     def write_bulk(self):
         """More than the journal's first file holds, so that it needs the next."""
-        client = Client(self.whole, WHOLE, 0, self.cluster.endpoints)
+        client = Client(self.whole, WHOLE, 0, self.cluster.etcd_addresses)
         for number in range(BULK_COUNT):
             client.call(put(b"cluster/bulk/%d" % (number % 4), bytes([number]) * BULK_BYTES))
         client.close()

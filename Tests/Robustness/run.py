@@ -17,7 +17,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 CONFORMANCE = ROOT / "Tests" / "Conformance"
-sys.path[:0] = [str(HERE), str(CONFORMANCE), str(CONFORMANCE / "kafka")]
+sys.path[:0] = [str(HERE), str(CONFORMANCE / "suite"), str(CONFORMANCE / "kafka")]
 sys.dont_write_bytecode = True
 # Where threads and forks meet, as here, gRPC's own fork support only gets in the way.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"

@@ -22,11 +22,11 @@ class StreamsRow(Row):
         self.found = {}
         nodes = self.cluster.nodes
         for node in nodes:
-            node.command += ["--rack", node.name]
+            node.flags += ["--rack", node.name]
             if "bulk" in self.workloads:
-                node.command += ["--record-memory-bytes", "8MiB"]
+                node.flags += ["--record-memory-bytes", "8MiB"]
         self.nemesis.prepare()
-        self.cluster.start()
+        self.cluster.boot()
         racks = {name: [node.name for node in nodes] for name in ("compaction", "bulk")}
         with ExitStack() as stack:
             programs = {

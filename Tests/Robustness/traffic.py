@@ -11,7 +11,7 @@ import threading
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "Conformance")]
+sys.path[:0] = [str(HERE)]
 sys.dont_write_bytecode = True
 
 from recording import History  # noqa: E402

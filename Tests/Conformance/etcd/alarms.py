@@ -7,7 +7,8 @@ import urllib.request
 
 import etcd3.etcdrpc as rpc
 
-from cluster import Cluster, etcd_binary
+from harness import etcd_program
+from harness.scenarios import launch
 from raw import Stubs, answer
 
 # etcd rounds its file to pages and grows it in steps, so only behaviour is compared, not sizes.
@@ -48,7 +49,7 @@ def http(node, path):
 
 def etcdctl(node, *words):
     done = subprocess.run(
-        [etcd_binary("etcdctl"), "--endpoints", node.etcd, *words],
+        [etcd_program("etcdctl"), "--endpoints", node.etcd, *words],
         capture_output=True, text=True, timeout=30,
         env={"PATH": "/usr/bin:/bin"},
     )
@@ -101,7 +102,7 @@ def commands(stubs):
 def observe(system):
     """All that is seen of one system, by name."""
     seen = {}
-    with Cluster(system, count=3, flags=["--quota-backend-bytes", str(QUOTA)]) as cluster:
+    with launch(system, count=3, flags=["--quota-backend-bytes", str(QUOTA)]) as cluster:
         first, second, third = cluster.nodes
         stubs = [Stubs(node.etcd) for node in cluster.nodes]
         one, two, three = stubs
@@ -160,15 +161,15 @@ def observe(system):
 
 def survives_restarts(checks):
     """Alarms are on disk, and come back with the nodes."""
-    with Cluster("martlet", count=1, flags=["--quota-backend-bytes", str(QUOTA)]) as cluster:
+    with launch("martlet", count=1, flags=["--quota-backend-bytes", str(QUOTA)]) as cluster:
         node = cluster.nodes[0]
         stubs = Stubs(node.etcd)
         fill(stubs)
         before = stubs.maintenance.Alarm(rpc.AlarmRequest(), timeout=10).alarms
         stubs.close()
-        node.end()
-        node.start()
-        cluster.wait_ready([node])
+        node.stop()
+        node.start(wait=False)
+        cluster.wait_readable([node])
         stubs = Stubs(node.etcd)
         after = stubs.maintenance.Alarm(rpc.AlarmRequest(), timeout=10).alarms
         checks.equal("alarms after a restart", list(after), list(before))

@@ -14,7 +14,7 @@ import etcd3.etcdrpc as rpc
 import grpc
 
 import observed
-from cluster import Cluster
+from harness.scenarios import launch
 from observed import Observed
 from raw import Stubs, answer, without_ids
 
@@ -32,7 +32,7 @@ class Storage:
     """The calls of the client that apiserver uses; each goes to the next node."""
 
     def __init__(self, cluster):
-        self.stubs = [Stubs(endpoint) for endpoint in cluster.endpoints]
+        self.stubs = [Stubs(endpoint) for endpoint in cluster.etcd_addresses]
         self.turn = 0
 
     @property
@@ -389,7 +389,7 @@ def leaderless(cluster):
     watch = Watching(stubs, rpc.WatchCreateRequest(key=b"a"))
     watch.wait(lambda watch: watch.is_created)
     for node in cluster.nodes[1:]:
-        node.end(signal.SIGKILL)
+        node.stop(signal.SIGKILL)
     watch.wait(lambda watch: watch.ended, seconds=20)
     seen.note("a watch that was there", watch.ended)
     later = Watching(stubs, rpc.WatchCreateRequest(key=b"a"))
@@ -407,18 +407,18 @@ def leaderless(cluster):
 
 
 def compare(checks, system):
-    with Cluster("etcd") as cluster:
+    with launch("etcd") as cluster:
         theirs = exercise(cluster)
     for count in (1, 3):
         name = f"apiserver, {count} nodes"
-        with Cluster(system, count) as cluster:
+        with launch(system, count) as cluster:
             observed.compare(checks, name, exercise(cluster), theirs)
             compare_reflector(checks, name, cluster)
             if system == "martlet":
                 found = Storage(cluster).next.maintenance.Status(rpc.StatusRequest(), timeout=30)
                 version = [int(part) for part in found.version.split(".")]
                 checks.check(f"{name}: progress is asked for", version >= [3, 6, 0], version)
-    with Cluster("etcd", 3) as cluster:
+    with launch("etcd", 3) as cluster:
         theirs = leaderless(cluster)
-    with Cluster(system, 3) as cluster:
+    with launch(system, 3) as cluster:
         observed.compare(checks, "apiserver, without a leader", leaderless(cluster), theirs)

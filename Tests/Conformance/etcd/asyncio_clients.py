@@ -12,7 +12,8 @@ from functools import partial
 from pathlib import Path
 
 import observed
-from cluster import ROOT, Cluster
+from harness import ROOT
+from harness.scenarios import launch
 
 PYTHON = ROOT / ".build-venv-asyncio" / "bin" / "python"
 CLIENTS = {
@@ -24,7 +25,7 @@ CLIENTS = {
 def exercise(program, cluster, *login):
     """What the client saw at the last node of a cluster."""
     done = subprocess.run(
-        [str(PYTHON), str(program), cluster.endpoints[-1], *login],
+        [str(PYTHON), str(program), cluster.etcd_addresses[-1], *login],
         capture_output=True, text=True, timeout=300,
     )
     if done.returncode != 0:
@@ -36,7 +37,7 @@ def exercise(program, cluster, *login):
 def compare(checks, system):
     for name, program in CLIENTS.items():
         for count in (1, 3):
-            with Cluster("etcd", count) as etcd, Cluster(system, count) as tested:
+            with launch("etcd", count) as etcd, launch(system, count) as tested:
                 with ThreadPoolExecutor(2) as at_once:
                     theirs, ours = at_once.map(partial(exercise, program), (etcd, tested))
             observed.compare(checks, f"python {name}, {count} nodes", ours, theirs)

@@ -12,7 +12,7 @@ from etcd3.etcdrpc.auth_pb2 import Permission
 
 from auth_model import BOTH, DENIED, NAMELESS, READ, REFUSALS, UNKNOWN, WRITE
 from calls import NEWER, Node, made
-from cluster import Cluster
+from harness.scenarios import launch
 
 TRIES = 100
 
@@ -27,7 +27,7 @@ class Systems:
         self.ours, self.theirs = [], []
         for nodes, cluster in ((self.ours, ours), (self.theirs, theirs)):
             tokens = {"garbage": "garbage"}
-            nodes += [Node(endpoint, tokens) for endpoint in cluster.endpoints]
+            nodes += [Node(endpoint, tokens) for endpoint in cluster.etcd_addresses]
         self.turn = 0
         self.root = None  # who may do everything: anybody, until auth is on
 
@@ -486,7 +486,7 @@ def disabling(systems):
 
 def compare(checks, system):
     for count in (1, 3):
-        with Cluster(system, count) as ours, Cluster("etcd") as theirs:
+        with launch(system, count) as ours, launch("etcd") as theirs:
             title = f"auth, {count} node" + ("s" if count > 1 else "")
             systems = Systems(checks, title, ours, theirs, is_newer=system != "etcd")
             try:

@@ -10,7 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 import observed
 import python_client
 from asyncio_clients import CLIENTS, exercise
-from cluster import Cluster, etcd_binary, wait_until
+from harness import etcd_program
+from harness.scenarios import eventually, launch, new_cluster
 from gateway import A, ask, b64, etcd3gw
 from tls import make_certificate, run
 
@@ -37,7 +38,7 @@ CALLS = [
 def enable(cluster, *flags):
     """By etcdctl, which gives root its role; and a user who may read one key."""
     scheme = "https" if flags else "http"
-    ctl = [etcd_binary("etcdctl"), "--endpoints", f"{scheme}://{cluster.endpoints[0]}", *flags]
+    ctl = [etcd_program("etcdctl"), "--endpoints", f"{scheme}://{cluster.etcd_addresses[0]}", *flags]
     for command in (
         ("user", "add", ":".join(ROOT)), ("user", "add", ":".join(READER)), ("role", "add", "reading"),
         ("role", "grant-permission", "reading", "read", "a"),
@@ -77,31 +78,28 @@ def in_plain_text(cluster):
     return seen
 
 
-class WithCertificates(Cluster):
+def with_certificates(system):
     """One node whose clients come by TLS."""
-
-    def __init__(self, system):
-        super().__init__(system)
-        make_certificate(self.folder)
-        self.authority = str(self.folder / "server.pem")
-        node = self.nodes[0]
-        if system == "etcd":
-            plain = f"http://{node.etcd}"
-            node.command = [plain.replace("http", "https") if word == plain else word
-                            for word in node.command]
-        node.command += ["--cert-file", self.authority, "--key-file", str(self.folder / "server.key")]
-
-    def wait_ready(self, nodes, seconds=60):
-        ctl = [etcd_binary("etcdctl"), "--endpoints", f"https://{nodes[0].etcd}", "--cacert",
-               self.authority, "--command-timeout", "2s", "get", "a"]
-        if not wait_until(lambda: run(ctl).returncode == 0, seconds):
-            raise RuntimeError(nodes[0].log[-2000:])
+    cluster = new_cluster(system)
+    make_certificate(cluster.folder)
+    cluster.authority = str(cluster.folder / "server.pem")
+    node = cluster.nodes[0]
+    url = f"https://{node.etcd}"
+    if system == "etcd":
+        node.flags += ["--listen-client-urls", url, "--advertise-client-urls", url]
+    node.flags += ["--cert-file", cluster.authority, "--key-file", str(cluster.folder / "server.key")]
+    node.start(wait=False)
+    ctl = [etcd_program("etcdctl"), "--endpoints", url, "--cacert", cluster.authority,
+           "--command-timeout", "2s", "get", "a"]
+    if not eventually(lambda: run(ctl).returncode == 0, 60):
+        raise RuntimeError(node.log[-2000:])
+    return cluster
 
 
 def by_tls(system):
     """What etcd3 sees, but for its Hash, which takes no token along."""
     parts = [part for part in python_client.PARTS if part is not python_client.upkeep]
-    with WithCertificates(system) as cluster:
+    with with_certificates(system) as cluster:
         enable(cluster, "--cacert", cluster.authority)
         return python_client.exercise(
             cluster, parts, ca_cert=cluster.authority, user=ROOT[0], password=ROOT[1])
@@ -109,7 +107,7 @@ def by_tls(system):
 
 def compare(checks, system):
     threading.excepthook = python_client.quiet
-    with Cluster(system) as ours, Cluster("etcd") as theirs, ThreadPoolExecutor(2) as at_once:
+    with launch(system) as ours, launch("etcd") as theirs, ThreadPoolExecutor(2) as at_once:
         mine, other = at_once.map(in_plain_text, (ours, theirs))
     for name, seen in other.items():
         observed.compare(checks, f"{name} as a user", mine[name], seen)

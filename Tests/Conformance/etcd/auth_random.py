@@ -11,7 +11,7 @@ import etcd3.etcdrpc as rpc
 
 from auth_model import BOTH, READ, REFUSALS, WRITE, Model
 from calls import Node, made
-from cluster import Cluster
+from harness.scenarios import launch
 from differential import are_alike, revision_after, without_times
 from operations import KEYS, Generator
 
@@ -83,7 +83,7 @@ class Run:
         self.title = title
         self.is_newer = is_newer
         self.ours, self.theirs = (
-            [Node(endpoint, tokens) for endpoint in cluster.endpoints]
+            [Node(endpoint, tokens) for endpoint in cluster.etcd_addresses]
             for cluster, tokens in zip(clusters, ({"garbage": "x"}, {"garbage": "x"})))
         self.generator = Generator(seed)
         self.generator.kinds = [kind for kind in self.generator.kinds
@@ -232,7 +232,7 @@ def compare(checks, system, seed, count):
     # only the one whom he asked looks at the read, and refuses.
     for nodes in (1, 3) if system != "etcd" else (1,):
         title = f"auth by chance, {nodes} node" + ("s" if nodes > 1 else "")
-        with Cluster(system, nodes) as ours, Cluster("etcd") as theirs:
+        with launch(system, nodes) as ours, launch("etcd") as theirs:
             run = Run(checks, title, (ours, theirs), seed + nodes, system != "etcd")
             try:
                 run.begin()
@@ -244,8 +244,8 @@ def compare(checks, system, seed, count):
                 checks.check(f"{title}: some were refused, and some were not",
                              0.05 < refused / count < 0.7, run.counts)
                 for node in ours.nodes:
-                    node.end(signal.SIGKILL)
-                ours.start()
+                    node.stop(signal.SIGKILL)
+                ours.boot()
                 run.title += ", killed and restarted"
                 run.log_in("root", "x")
                 run.contents()

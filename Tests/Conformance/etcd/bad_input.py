@@ -13,7 +13,8 @@ import time
 
 import etcd3.etcdrpc as rpc
 
-from cluster import Cluster
+from harness.footprint import resident_bytes
+from harness.scenarios import launch
 from frames import (
     ACK, CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, PREFACE, RST, SETTINGS,
     WINDOW, Http2Client, RawConnection, call_headers, frame, message, status, status_message,
@@ -40,7 +41,7 @@ class Subject:
 
     def still_serves(self, after):
         got = answer(self.stubs.kv.Range, rpc.RangeRequest(key=b"k"))
-        memory = self.node.resident_bytes if self.node.is_running else 0
+        memory = resident_bytes(self.node) if self.node.is_running else 0
         self.checks.check(
             f"after {after}: serves, memory bounded",
             not isinstance(got, tuple) and memory < MEMORY_MAX,
@@ -317,11 +318,11 @@ def slow_watchers(checks, node):
         while not any(hasattr(event, "data") for event in client.events):
             client.receive()
     stubs = Stubs(node.etcd)
-    before, puts, size = node.resident_bytes, 400, 64 << 10
+    before, puts, size = resident_bytes(node), 400, 64 << 10
     for number in range(puts):
         value = b"%04d" % number + bytes(size)
         stubs.kv.Put(rpc.PutRequest(key=b"slow", value=value), timeout=10)
-    grown = node.resident_bytes - before
+    grown = resident_bytes(node) - before
     # The history itself is 25 MiB; kept for each watcher it would be 750.
     checks.check("watchers that do not read cost little", grown < 150 << 20, f"{grown >> 20} MiB")
     heard = events_of(clients[0], streams[0], puts)
@@ -382,13 +383,13 @@ def h2load(checks, endpoint):
 
 
 def compare(checks, system):
-    with Cluster(system) as ours, Cluster("etcd") as theirs:
+    with launch(system) as ours, launch("etcd") as theirs:
         subject = Subject(checks, ours)
-        conversation(checks, ours.endpoints[0])
-        health(checks, ours.endpoints[0])
+        conversation(checks, ours.etcd_addresses[0])
+        health(checks, ours.etcd_addresses[0])
         http(checks, ours.nodes[0], system)
-        h2load(checks, ours.endpoints[0])
-        requests(checks, ours.endpoints[0], theirs.endpoints[0])
+        h2load(checks, ours.etcd_addresses[0])
+        requests(checks, ours.etcd_addresses[0], theirs.etcd_addresses[0])
         subject.still_serves("bad requests")
         slow_watchers(checks, ours.nodes[0])
         subject.still_serves("slow watchers")

@@ -15,7 +15,8 @@ import subprocess
 import etcd3.etcdrpc as rpc
 import grpc
 
-from cluster import MARTLET, Cluster, wait_until
+from harness import MARTLET
+from harness.scenarios import eventually, launch
 from membership import members
 
 PREFIX = b"damage/"
@@ -37,29 +38,29 @@ def compare(checks, system):
 
 def _journal_and_snapshot(checks):
     chance = random.Random(1)
-    with Cluster("martlet", 3) as cluster:
+    with launch("martlet", 3) as cluster:
         put(cluster.nodes, 300, b"x" * 1024)
         node = follower(cluster)
-        node.end()
+        node.stop()
         flip(chance, journals(node)[0], used=300 * 1024)
         put([other for other in cluster.nodes if other is not node], 50, b"y" * 1024)
         repaired(checks, cluster, node, "journal")
 
         # The repaired node is needed for a majority now.
         leader = cluster.leader()
-        leader.end()
+        leader.stop()
         rest = [other for other in cluster.nodes if other is not leader]
-        cluster.wait_ready(rest)
+        cluster.wait_readable(rest)
         put(rest, 10, b"z")
         checks.equal("damage: a repaired node votes and counts", stored(rest[1], b"z"), 10)
-        leader.start()
-        cluster.wait_ready([leader])
+        leader.start(wait=False)
+        cluster.wait_readable([leader])
 
         put(cluster.nodes, 280, b"s" * MIB, keys=8)
         node = follower(cluster)
-        snapshot = wait_until(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None), 60)
+        snapshot = eventually(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None), 60)
         if checks.check("damage: a snapshot was taken", bool(snapshot)):
-            node.end()
+            node.stop()
             snapshot = sorted(node.folder.rglob("groups/2/**/*.snap"))[-1]
             flip_snapshots(snapshot)
             repaired(checks, cluster, node, "snapshot")
@@ -67,11 +68,11 @@ def _journal_and_snapshot(checks):
 
 def _everywhere(checks):
     """The same record is damaged on each node: the keyspace stands still, the control group does not."""
-    with Cluster("martlet", 3) as cluster:
+    with launch("martlet", 3) as cluster:
         # A new cluster's keyspace may serve a second before its control group has a leader. Until
         # then the others know a disk only in their memory, and they are restarted below (ADR 13).
         checks.check("damage: the control group knows every disk",
-                     wait_until(lambda: all(is_registered(cluster, node) for node in cluster.nodes)))
+                     eventually(lambda: all(is_registered(cluster, node) for node in cluster.nodes)))
         put(cluster.nodes, 20, b"before")
         put(cluster.nodes, 1, RECORD)
         put(cluster.nodes, 20, b"after")
@@ -99,7 +100,7 @@ def _everywhere(checks):
 
 def _one_keyspace(checks):
     """Damaged on all nodes: whoever replaces a node hears which one it is, and can once it is dropped."""
-    with Cluster("martlet", 3) as cluster:
+    with launch("martlet", 3) as cluster:
         node = cluster.nodes[0]
 
         def martlet(*words):
@@ -110,7 +111,7 @@ def _one_keyspace(checks):
         martlet("kv", "put", "a", RECORD.decode(), "--keyspace", "two")
         put(cluster.nodes, 20, b"after")
         hurt_everywhere(checks, cluster, "a keyspace")
-        new = cluster.new_node("n4")
+        new = cluster.new_node()
         run = martlet("cluster", "replace", "n3", new.peer)
         checks.check("damage: a replacement is refused while the node's copy may be needed",
                      run.returncode == 1 and "keyspace two" in run.stderr, run.stderr)
@@ -119,7 +120,7 @@ def _one_keyspace(checks):
                      run.returncode == 1 and "the keyspace two is halted" in run.stderr
                      and "martlet keyspace drop two" in run.stderr, (run.stdout, run.stderr))
         martlet("keyspace", "drop", "two", "--yes")
-        new.start()
+        new.start(wait=False)
         run = martlet("cluster", "replace", "n3", new.peer)
         checks.check("damage: and goes on once it is dropped",
                      run.returncode == 0 and "removed n3" in run.stdout, (run.stdout, run.stderr))
@@ -128,12 +129,12 @@ def _one_keyspace(checks):
 def hurt_everywhere(checks, cluster, what):
     """The record is damaged on each node while all are down; its group stands still then."""
     for node in cluster.nodes:
-        node.end()
+        node.stop()
     hurt = [hurt_record(node, RECORD) for node in cluster.nodes]
     checks.equal(f"damage: {what} is damaged on all nodes", hurt, [True] * 3)
     for node in cluster.nodes:
-        node.start()
-    wait_until(lambda: metric_of(cluster.nodes[0], "martlet_groups_halted") == 1, 60)
+        node.start(wait=False)
+    eventually(lambda: metric_of(cluster.nodes[0], "martlet_groups_halted") == 1, 60)
 
 
 def hurt_record(node, value):
@@ -169,31 +170,31 @@ def metric_of(node, name):
 
 def _exchanged(checks):
     """A disk that was put back to an older copy, or wiped: its node is refused, and stops."""
-    with Cluster("martlet", 3) as cluster:
+    with launch("martlet", 3) as cluster:
         # A new cluster's keyspace may serve a second before its control group has a leader. Until
         # then the others know a disk only in their memory, and they are restarted below (ADR 13).
         checks.check("damage: the control group knows every disk",
-                     wait_until(lambda: all(is_registered(cluster, node) for node in cluster.nodes)))
+                     eventually(lambda: all(is_registered(cluster, node) for node in cluster.nodes)))
         put(cluster.nodes, 20, b"before")
         node = follower(cluster)
         rest = [other for other in cluster.nodes if other is not node]
-        node.end()
+        node.stop()
         copy = node.folder / "copy"
         shutil.copytree(node.data, copy)
-        node.start()
-        cluster.wait_ready([node])
+        node.start(wait=False)
+        cluster.wait_readable([node])
         checks.check("damage: a node with its own disk takes part again", node.is_running)
         put(cluster.nodes, 50, b"behind the copy")
-        node.end(signal.SIGKILL)
+        node.stop(signal.SIGKILL)
         shutil.rmtree(node.data)
         shutil.copytree(copy, node.data)
         refused(checks, node, "rolled back")
         # Nobody else knows any more what the disk has forgotten, but its own directory does.
         for other in rest:
-            other.end()
+            other.stop()
         for other in rest:
-            other.start()
-        cluster.wait_ready(rest)
+            other.start(wait=False)
+        cluster.wait_readable(rest)
         refused(checks, node, "rolled back")
         shutil.rmtree(node.data)
         refused(checks, node, "wiped")
@@ -209,44 +210,44 @@ def is_registered(cluster, node):
 
 def admitted(checks, cluster, old, rest):
     """A new member in the place of the one that is refused; its vote counts."""
-    new = cluster.new_node("n4")
+    new = cluster.new_node()
     command = [str(MARTLET), "cluster", "replace", old.name, new.peer,
                "--endpoints", rest[0].etcd]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as run:
-        wait_until(lambda: f"http://{new.peer}" in members(rest[0]))
-        new.start()
+        eventually(lambda: f"http://{new.peer}" in members(rest[0]))
+        new.start(wait=False)
         text, error = run.communicate(timeout=60)
     checks.equal("damage: a new member takes the place of the refused one", run.returncode, 0)
     checks.check("damage: and the refused one is removed", "removed" in text, (text, error))
     # Its vote counts in each group, as the command has waited for that.
-    rest[1].end()
+    rest[1].stop()
     put([rest[0], new], 10, b"with the new member")
     checks.equal("damage: the new member votes and counts", stored(new, b"with the new member"), 10)
 
 
 def refused(checks, node, what):
     logged = len(node.log)
-    node.start()
-    wait_until(lambda: not node.is_running, seconds=30)
+    node.start(wait=False)
+    eventually(lambda: not node.is_running, seconds=30)
     checks.check(f"damage: a node whose disk was {what} stops", not node.is_running)
     checks.equal(f"damage: with the code for it ({what})", node.process.poll(), 3)
     log = node.log[logged:]
     checks.check(f"damage: and says why, and what to do ({what})",
                  what in log and "martlet cluster replace" in log, log)
-    node.end()
+    node.stop()
 
 
 def _at_rest(checks):
     """Bits rot in a running node's cold files: they are found and written anew without a restart."""
     chance = random.Random(3)
-    with Cluster("martlet", 3) as cluster:
+    with launch("martlet", 3) as cluster:
         put(cluster.nodes, 400, b"x" * 8192)
         node = follower(cluster)
         cold = journals(node)[0]
         checks.check("damage: the first journal file is cold", len(journals(node)) > 1)
         flip(chance, cold, used=900 * 1024)
-        wait_until(lambda: node.metric("martlet_scrub_damages_total") > 0, 60)
-        wait_until(lambda: not cold.exists(), 60)
+        eventually(lambda: node.metric("martlet_scrub_damages_total") > 0, 60)
+        eventually(lambda: not cold.exists(), 60)
         checks.check("damage: a running node lets a rotten journal file go", not cold.exists(),
                      node.log)
         checks.check("damage: and counts it", node.metric("martlet_scrub_damages_total") > 0)
@@ -260,8 +261,8 @@ def _at_rest(checks):
                 rotten = flip_snapshots(snapshot)
             except FileNotFoundError:
                 continue
-            is_replaced = wait_until(lambda: not starts_with(snapshot, rotten), 60)
-            is_counted = wait_until(lambda: node.metric("martlet_scrub_damages_total") > found, 5)
+            is_replaced = eventually(lambda: not starts_with(snapshot, rotten), 60)
+            is_counted = eventually(lambda: node.metric("martlet_scrub_damages_total") > found, 5)
             if is_counted or not is_replaced:
                 break
         checks.check("damage: a running node writes a rotten snapshot anew", is_replaced, node.log)
@@ -270,22 +271,22 @@ def _at_rest(checks):
                      node.metric("martlet_scrub_bytes_total") > 0)
 
         logged = len(node.log)
-        node.end()
-        node.start()
-        cluster.wait_ready([node])
+        node.stop()
+        node.start(wait=False)
+        cluster.wait_readable([node])
         checks.equal("damage: a restart finds nothing damaged",
                      "found corrupt data on disk" in node.log[logged:], False)
         same(checks, cluster, "after rot at rest")
 
 
 def _alone(checks):
-    with Cluster("martlet", 1) as cluster:
+    with launch("martlet", 1) as cluster:
         node = cluster.nodes[0]
         put(cluster.nodes, 50, b"x" * 1024)
-        node.end()
+        node.stop()
         flip(random.Random(2), journals(node)[0], used=50 * 1024)
-        node.start()
-        wait_until(lambda: not node.is_running, 60)
+        node.start(wait=False)
+        eventually(lambda: not node.is_running, 60)
         checks.check("damage: a node that is alone refuses to start", not node.is_running)
         checks.check("damage: and says where to read on", "damaged-data.md" in node.log, node.log)
 
@@ -293,22 +294,22 @@ def _alone(checks):
 def repaired(checks, cluster, node, what):
     """Starts the node, and waits until it is whole; restarts it, and it still is."""
     logged = len(node.log)
-    node.start()
-    cluster.wait_ready([node])
+    node.start(wait=False)
+    cluster.wait_readable([node])
     if what == "journal":
-        wait_until(lambda: node.metric("martlet_groups_repaired_total") > 0, 60)
+        eventually(lambda: node.metric("martlet_groups_repaired_total") > 0, 60)
         checks.check("damage: the journal is repaired",
                      node.metric("martlet_groups_repaired_total") > 0, node.log[logged:])
     # In place of a snapshot the node's own log will do, where it reaches back so far.
-    wait_until(lambda: node.metric("martlet_groups_damaged") == 0, 60)
+    eventually(lambda: node.metric("martlet_groups_damaged") == 0, 60)
     checks.equal(f"damage: no group is damaged any more ({what})",
                  node.metric("martlet_groups_damaged"), 0)
     checks.check(f"damage: the log says what was damaged ({what})",
                  "found corrupt data on disk" in node.log[logged:], node.log[logged:])
     same(checks, cluster, f"after the repair of the {what}")
-    node.end()
-    node.start()
-    cluster.wait_ready([node])
+    node.stop()
+    node.start(wait=False)
+    cluster.wait_readable([node])
     checks.equal(f"damage: nothing is left to be repaired ({what})",
                  node.metric("martlet_groups_damaged"), 0)
     same(checks, cluster, f"after another restart ({what})")

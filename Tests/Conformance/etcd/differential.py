@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import etcd3.etcdrpc as rpc
 
-from cluster import Cluster
+from harness.scenarios import launch
 from operations import MARK, Generator, may_hold_two_mistakes
 from raw import Stubs, answer
 from sorting import in_fixed_order
@@ -88,7 +88,7 @@ class Client:
     """Calls go to the nodes in turn: all of them must give the one linearizable answer."""
 
     def __init__(self, cluster):
-        self.stubs = [Stubs(endpoint) for endpoint in cluster.endpoints]
+        self.stubs = [Stubs(endpoint) for endpoint in cluster.etcd_addresses]
         self.turn = 0
         self.watched = []
 
@@ -258,8 +258,8 @@ def compare_recovery(checks, name, clusters, generator, count):
     """All nodes of both systems are killed at once, and go on where they were."""
     for cluster in clusters:
         for node in cluster.nodes:
-            node.end(signal.SIGKILL)
-        cluster.start()
+            node.stop(signal.SIGKILL)
+        cluster.boot()
     ours, theirs = (Client(cluster) for cluster in clusters)
     try:
         compare_contents(checks, f"{name}, killed and restarted", ours, theirs, generator)
@@ -275,7 +275,7 @@ def compare(checks, system, seed, count, has_tiny_cache=False):
     total = 0
     for nodes in (1, 3):
         for is_wide in (nodes == 1,) if has_tiny_cache else (False, True):
-            with Cluster(system, nodes, flags) as our_cluster, Cluster("etcd") as their_cluster:
+            with launch(system, nodes, flags) as our_cluster, launch("etcd") as their_cluster:
                 ours, theirs = Client(our_cluster), Client(their_cluster)
                 name = f"differential, {nodes} nodes, {'many' if is_wide else 'few'} keys"
                 # etcd 3.5.1's own members diverge when a transaction writes and then fails on a

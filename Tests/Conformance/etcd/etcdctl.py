@@ -13,11 +13,12 @@ from pathlib import Path
 
 import etcd3.etcdrpc as rpc
 
-from cluster import Cluster, etcd_binary
+from harness import etcd_program
+from harness.scenarios import launch
 from raw import without_ids
 
 SCRIPT = Path(__file__).with_name("etcdctl.script")
-VERSIONS = {"3.4.23": "/usr/bin/etcdctl", "3.5 or later": etcd_binary("etcdctl")}
+VERSIONS = {"3.4.23": "/usr/bin/etcdctl", "3.5 or later": etcd_program("etcdctl")}
 ENVIRONMENT = {"PATH": "/usr/bin:/bin", "GODEBUG": "madvdontneed=1"}
 
 # Long arguments have names in the script.
@@ -306,8 +307,8 @@ def compare(checks, system, script=SCRIPT):
     if system == "etcd":
         steps = [step for step in steps if not step.refusal]
     for version, binary in VERSIONS.items():
-        with Cluster("etcd") as theirs, Cluster(system) as ours:
-            runs = Run(binary, ours.endpoints[0]), Run(binary, theirs.endpoints[0])
+        with launch("etcd") as theirs, launch(system) as ours:
+            runs = Run(binary, ours.etcd_addresses[0]), Run(binary, theirs.etcd_addresses[0])
             for step in steps:
                 name = f"etcdctl {version} line {step.line}: {step.text[:70]}"
                 compare_step(checks, name, step, *runs)

@@ -3,7 +3,8 @@
 That no write takes over 500 ms, which it asks too, is up to the disk and the rest of the machine.
 """
 
-from cluster import Cluster, etcd_binary
+from harness import etcd_program
+from harness.scenarios import launch
 from etcdctl_sessions import Shell
 
 SECONDS_MAX = 120
@@ -17,8 +18,8 @@ def said_by(shell, *words):
 
 
 def compare(checks, system):
-    with Cluster(system) as cluster:
-        shell = Shell(etcd_binary("etcdctl"), cluster)
+    with launch(system) as cluster:
+        shell = Shell(etcd_program("etcdctl"), cluster)
         said = said_by(shell, "perf", "--load=s")
         passed = "PASS: Throughput" in said and "ERROR" not in said
         checks.check("etcdctl 3.5.1 check perf", passed, said[-500:])

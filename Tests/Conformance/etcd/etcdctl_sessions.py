@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import observed
-from cluster import Cluster
+from harness.scenarios import launch
 from etcdctl import ENVIRONMENT, VERSIONS, Running, of_the_cluster
 from observed import Observed
 
@@ -31,7 +31,7 @@ class Shell:
         self.running = []
 
     def command(self, words, endpoints=None):
-        endpoints = endpoints or self.cluster.endpoints
+        endpoints = endpoints or self.cluster.etcd_addresses
         return [self.binary, f"--endpoints={','.join(endpoints)}", *words]
 
     def ask(self, *words, endpoints=None, text=None):
@@ -122,7 +122,7 @@ def elections(shell, seen):
 
 def whole_cluster(shell, seen):
     """What asks each member, by the addresses that the cluster itself tells."""
-    one = shell.cluster.endpoints[:1]
+    one = shell.cluster.etcd_addresses[:1]
     shell.run("put", "whole", "cluster")
     for words in (
         ["endpoint", "status", "--cluster"],
@@ -174,7 +174,7 @@ def leader_moves(shell, seen):
 
 
 def defragmented(shell, seen):
-    one = shell.cluster.endpoints[:1]
+    one = shell.cluster.etcd_addresses[:1]
     for words in (["defrag"], ["defrag", "--cluster"]):
         output, error, code = shell.run(*words, endpoints=one)
         seen.note(" ".join(words), (sorted(output.splitlines()), error, code))
@@ -190,7 +190,7 @@ def snapshots(shell, seen):
     """The file is the system's own, but for the sum at its end that clients check."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "snapshot"
-        one = shell.cluster.endpoints[:1]
+        one = shell.cluster.etcd_addresses[:1]
         output, _, code = shell.run("snapshot", "save", str(path), endpoints=one)
         seen.note("saved", (last_line(output).replace(folder, "FOLDER"), code))
         content = path.read_bytes()
@@ -238,7 +238,7 @@ def mirrored(checks, name, binary, source, destination):
     puts = "".join(f'put mirror/{number:03} "{number} of many"\n' for number in range(100))
     one.run("txn", text="\n" + puts + "\n\n")
     one.run("put", "else/where", "1")
-    mirror = one.begin("make-mirror", other.cluster.endpoints[0])
+    mirror = one.begin("make-mirror", other.cluster.etcd_addresses[0])
     checks.check(
         f"{name}: what was there", equal_in_time(contents(one), lambda: contents(other)))
     mirror.wait_quiet()
@@ -248,7 +248,7 @@ def mirrored(checks, name, binary, source, destination):
         f"{name}: what is changed meanwhile", equal_in_time(contents(one), lambda: contents(other)))
     stopped(mirror)
     part = one.begin(
-        "make-mirror", "--prefix=mirror/", "--dest-prefix=copy/", other.cluster.endpoints[0])
+        "make-mirror", "--prefix=mirror/", "--dest-prefix=copy/", other.cluster.etcd_addresses[0])
     renamed = sorted(contents(one, "mirror/").values())
     checks.check(
         f"{name}: under another prefix",
@@ -257,7 +257,7 @@ def mirrored(checks, name, binary, source, destination):
 
 
 def compare_mirrors(checks, system):
-    with Cluster("etcd") as theirs, Cluster(system) as ours, Cluster(system, 3) as three:
+    with launch("etcd") as theirs, launch(system) as ours, launch(system, 3) as three:
         for version, binary in VERSIONS.items():
             name = f"etcdctl {version} make-mirror"
             mirrored(checks, f"{name} from etcd to {system}", binary, theirs, ours)
@@ -267,7 +267,7 @@ def compare_mirrors(checks, system):
 
 def compare(checks, system):
     for version, binary in VERSIONS.items():
-        with Cluster("etcd", 3) as theirs, Cluster(system, 3) as ours:
+        with launch("etcd", 3) as theirs, launch(system, 3) as ours:
             with ThreadPoolExecutor(2) as at_once:
                 seen = at_once.map(lambda cluster: exercise(binary, cluster), (ours, theirs))
                 observed.compare(checks, f"etcdctl {version}", *seen)

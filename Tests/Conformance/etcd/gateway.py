@@ -12,7 +12,7 @@ import sys
 import threading
 from pathlib import Path
 
-from cluster import Cluster
+from harness.scenarios import launch
 
 HERE = Path(__file__).resolve().parent
 
@@ -111,7 +111,7 @@ def ask(connection, path, body, **headers):
 
 
 def calls(system):
-    with Cluster(system) as cluster:
+    with launch(system) as cluster:
         connection = http.client.HTTPConnection(cluster.nodes[0].etcd, timeout=10)
         answers = [ask(connection, path, body) for path, body in CALLS]
         connection.close()
@@ -130,7 +130,7 @@ def watch(endpoint, request, count):
 
 
 def watches(system):
-    with Cluster(system) as cluster:
+    with launch(system) as cluster:
         endpoint = cluster.nodes[0].etcd
         connection = http.client.HTTPConnection(endpoint, timeout=10)
         put = lambda value: ask(connection, "kv/put", {"key": A, "value": b64(value)})  # noqa: E731
@@ -177,14 +177,14 @@ def compare(checks, system):
     for what, mine, other in zip(("history", "events", "compacted"), watches(system),
                                  watches("etcd")):
         checks.equal(f"watch: {what}", mine, other)
-    with Cluster(system) as cluster:
+    with launch(system) as cluster:
         endpoint = cluster.nodes[0].etcd
         checks.equal("GET is not allowed", status_of(endpoint), "405")
         chunked = ["-H", "Transfer-Encoding: chunked", "-d", json.dumps({"key": A})]
         checks.equal("a body in chunks", status_of(endpoint, *chunked), "200")
         expecting = ["-H", "Expect: 100-continue", "-d", json.dumps({"key": A})]
         checks.equal("a body on request", status_of(endpoint, *expecting), "200")
-    with Cluster(system) as ours, Cluster("etcd") as theirs:
+    with launch(system) as ours, launch("etcd") as theirs:
         mine, other = etcd3gw(ours), etcd3gw(theirs)
     checks.equal("etcd3gw: the same answers", mine, other)
     checks.check("etcd3gw: all it was asked", mine.endswith("done\n"), mine)

@@ -8,7 +8,8 @@ import time
 import etcd3.etcdrpc as rpc
 import grpc
 
-from cluster import MARTLET, Cluster, etcd_binary
+from harness import MARTLET, etcd_program
+from harness.scenarios import launch
 
 SERVICE = "/martlet.v1.Keyspaces/"
 
@@ -95,8 +96,8 @@ def code_of(call):
 def compare(checks, system):
     if system == "etcd":
         return print("  etcd has one keyspace")
-    with Cluster("martlet", 3) as cluster:
-        channels = [grpc.insecure_channel(endpoint) for endpoint in cluster.endpoints]
+    with launch("martlet", 3) as cluster:
+        channels = [grpc.insecure_channel(endpoint) for endpoint in cluster.etcd_addresses]
         by_grpc(checks, channels)
         by_etcdctl(checks, cluster)
         by_command(checks, cluster)
@@ -130,7 +131,7 @@ def by_etcdctl(checks, cluster):
     host, port = node.etcd.rsplit(":", 1)
     script = (
         f"mount --bind /dev/stdin /etc/hosts 2>/dev/null || exit 77\n"
-        f"exec {etcd_binary('etcdctl')} --endpoints orders.keyspace.local:{port} get a")
+        f"exec {etcd_program('etcdctl')} --endpoints orders.keyspace.local:{port} get a")
     hosts = cluster.folder / "hosts"
     hosts.write_text(f"{host} orders.keyspace.local\n")
     script = script.replace("/dev/stdin", str(hosts))
@@ -143,7 +144,7 @@ def by_etcdctl(checks, cluster):
 
 def martlet(cluster, *words):
     done = subprocess.run(
-        [str(MARTLET), *words, "--endpoints", ",".join(cluster.endpoints)],
+        [str(MARTLET), *words, "--endpoints", ",".join(cluster.etcd_addresses)],
         capture_output=True, text=True, timeout=30)
     return done.returncode, done.stdout, done.stderr
 
@@ -166,9 +167,9 @@ def by_command(checks, cluster):
 
 def restarted(checks, cluster):
     for node in cluster.nodes:
-        node.end()
-    cluster.start()
-    with grpc.insecure_channel(cluster.endpoints[2]) as channel:
+        node.stop()
+    cluster.boot()
+    with grpc.insecure_channel(cluster.etcd_addresses[2]) as channel:
         read = rpc.KVStub(channel).Range(
             rpc.RangeRequest(key=b"a"), timeout=20, metadata=named("orders"))
         checks.equal("after a restart the keyspace is there", [p.value for p in read.kvs], [b"1"])

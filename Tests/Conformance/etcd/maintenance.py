@@ -7,11 +7,12 @@ import time
 import etcd3.etcdrpc as rpc
 import grpc
 
-from cluster import MARTLET, Cluster, etcd_binary
+from harness import MARTLET, etcd_program
+from harness.scenarios import launch, new_cluster
 from raw import Stubs, answer
 
 KEYS = 3000
-CTLS = {"3.4": "etcdctl", "3.5": etcd_binary("etcdctl")}
+CTLS = {"3.4": "etcdctl", "3.5": etcd_program("etcdctl")}
 
 
 def etcdctl(binary, endpoint, *words):
@@ -65,8 +66,8 @@ def forgets(checks, system):
     }
     # etcd counts revisions every five minutes only.
     for each, mode in ((system, "periodic"), (system, "revision"), ("etcd", "periodic")):
-        with Cluster(each, flags=flags[mode]) as cluster:
-            stubs = Stubs(cluster.endpoints[0])
+        with launch(each, flags=flags[mode]) as cluster:
+            stubs = Stubs(cluster.etcd_addresses[0])
             for number in range(20):
                 last = stubs.kv.Put(rpc.PutRequest(key=b"k", value=b"%d" % number), timeout=10)
             seen = "kept"
@@ -99,7 +100,7 @@ def saves(checks, cluster, revision):
     done = martlet("snapshot", "save", str(own), "--endpoints", cluster.nodes[2].etcd)
     checks.check("martlet saves a snapshot", done.returncode == 0, done.stderr)
     files["own"] = own
-    expected = hashes(cluster.endpoints[:1], revision)[0]
+    expected = hashes(cluster.etcd_addresses[:1], revision)[0]
     for name, file in files.items():
         content = file.read_bytes()
         checks.equal(f"the file of {name} ends with its SHA-256",
@@ -116,7 +117,7 @@ def saves(checks, cluster, revision):
 def foreign(checks, files):
     """etcd's own tools say at once that the file is none of theirs."""
     tools = {**{f"etcdctl {name}": binary for name, binary in CTLS.items()},
-             "etcdutl 3.5": etcd_binary("etcdutl")}
+             "etcdutl 3.5": etcd_program("etcdutl")}
     for name, tool in tools.items():
         done = subprocess.run(
             [tool, "snapshot", "status", str(files["own"])], capture_output=True, text=True,
@@ -129,10 +130,10 @@ def foreign(checks, files):
 
 def restores(checks, file, revision, expected):
     """Three new nodes from one file have what the old ones had, and go on from there."""
-    with Restored(3, file) as cluster:
-        checks.equal("HashKV of three restored nodes", hashes(cluster.endpoints, revision),
+    with restored(3, file) as cluster:
+        checks.equal("HashKV of three restored nodes", hashes(cluster.etcd_addresses, revision),
                      [expected] * 3)
-        stubs = Stubs(cluster.endpoints[1])
+        stubs = Stubs(cluster.etcd_addresses[1])
         put = stubs.kv.Put(rpc.PutRequest(key=b"new", value=b"1"), timeout=10)
         checks.equal("the next revision", put.header.revision, revision + 1)
         lease = stubs.lease.LeaseTimeToLive(
@@ -142,18 +143,16 @@ def restores(checks, file, revision, expected):
         stubs.close()
 
 
-class Restored(Cluster):
+def restored(count, file):
     """A cluster whose nodes begin with a saved snapshot."""
-
-    def __init__(self, count, file):
-        super().__init__("martlet", count)
-        members = ",".join(f"{node.name}={node.peer}" for node in self.nodes)
-        for node in self.nodes:
-            done = martlet(
-                "snapshot", "restore", str(file), "--data-dir", str(node.folder / "data"),
-                "--name", node.name, "--cluster", members)
-            if done.returncode != 0:
-                raise RuntimeError(done.stderr)
+    cluster = new_cluster("martlet", count)
+    for node in cluster.nodes:
+        done = martlet(
+            "snapshot", "restore", str(file), "--data-dir", str(node.data),
+            "--name", node.name, *node.membership)
+        if done.returncode != 0:
+            raise RuntimeError(done.stderr)
+    return cluster.boot()
 
 
 def refusals(checks, cluster, file):
@@ -164,7 +163,7 @@ def refusals(checks, cluster, file):
     damaged.write_bytes(content)
     short = cluster.folder / "short"
     short.write_bytes(file.read_bytes()[:-100])
-    with Cluster("etcd") as etcd:
+    with launch("etcd") as etcd:
         bolt = cluster.folder / "bolt"
         etcdctl(CTLS["3.5"], etcd.nodes[0].etcd, "snapshot", "save", str(bolt))
     bolt.write_bytes(bolt.read_bytes()[:-100])
@@ -210,7 +209,7 @@ def varint_length(data):
 def moves(system):
     """What comes of moving the leader by etcdctl: to each other node, by a follower, to nobody."""
     seen = {}
-    with Cluster(system, 3) as cluster:
+    with launch(system, 3) as cluster:
         for turn in range(2):
             leader = cluster.leader()
             target = next(node for node in cluster.nodes if node is not leader)
@@ -254,15 +253,15 @@ def compare(checks, system):
     forgets(checks, system)
     if system != "martlet":
         return
-    with Cluster("martlet", 3) as cluster:
-        stubs = Stubs(cluster.endpoints[0])
+    with launch("martlet", 3) as cluster:
+        stubs = Stubs(cluster.etcd_addresses[0])
         revision = fill(stubs)
         stubs.close()
-        expected = hashes(cluster.endpoints, revision)
+        expected = hashes(cluster.etcd_addresses, revision)
         checks.equal("HashKV of the nodes", len(set(expected)), 1)
         streams(checks, cluster.nodes[1])
         files = saves(checks, cluster, revision)
         refusals(checks, cluster, files["3.5"])
         for node in cluster.nodes:
-            node.end()
+            node.stop()
         restores(checks, files["3.4"], revision, expected[0])

@@ -16,7 +16,8 @@ from pathlib import Path
 
 import etcd3.etcdrpc as rpc
 import grpc
-from cluster import Cluster, address, etcd_binary
+from harness import etcd_program, free_address
+from harness.scenarios import launch
 
 # What the etcd mixin's dashboards and alerts ask, over a window that a short test fills.
 QUERIES = {
@@ -148,7 +149,7 @@ class Prometheus:
     def __init__(self, nodes):
         self.folder = tempfile.TemporaryDirectory(prefix="conformance-prometheus-")
         folder = Path(self.folder.name)
-        self.address = address()
+        self.address = free_address()
         config = folder / "prometheus.yml"
         config.write_text(
             json.dumps(
@@ -199,7 +200,7 @@ class Prometheus:
 
 
 def compare(checks, system):
-    with Cluster("etcd") as reference, Cluster(system, 3) as cluster:
+    with launch("etcd") as reference, launch(system, 3) as cluster:
         leader = cluster.leader()
         before = get(f"http://{leader.etcd}/metrics")[1]
         traffic = Traffic(leader)
@@ -285,7 +286,7 @@ def _prometheus(checks, cluster, traffic):
         watch = rpc.WatchStub(channel).Watch(requests())
         next(watch)
         traffic.thread.start()
-        with Prometheus(cluster.endpoints) as prometheus:
+        with Prometheus(cluster.etcd_addresses) as prometheus:
             for name, query in QUERIES.items():
                 found = prometheus.answer(query)
                 checks.check(f"Prometheus answers, {name}", isinstance(found, list) and found, found)
@@ -296,7 +297,7 @@ def _prometheus(checks, cluster, traffic):
 def _datascale(checks, node):
     """etcdctl's own check reads process_resident_memory_bytes before and after its load."""
     done = subprocess.run(
-        [etcd_binary("etcdctl"), "--endpoints", node.etcd, "check", "datascale", "--load", "s"],
+        [etcd_program("etcdctl"), "--endpoints", node.etcd, "check", "datascale", "--load", "s"],
         capture_output=True, text=True, timeout=300, env={"ETCDCTL_API": "3"},
     )
     said = done.stdout + done.stderr

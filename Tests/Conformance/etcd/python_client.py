@@ -9,7 +9,7 @@ import etcd3
 import grpc
 
 import observed
-from cluster import Cluster
+from harness.scenarios import launch
 from observed import Observed
 
 
@@ -280,8 +280,8 @@ def quiet(failure):
 def compare(checks, system):
     threading.excepthook = quiet
     for count in (1, 3):
-        with Cluster("etcd", count) as cluster:
+        with launch("etcd", count) as cluster:
             theirs = exercise(cluster)
-        with Cluster(system, count) as cluster:
+        with launch(system, count) as cluster:
             ours = exercise(cluster)
         observed.compare(checks, f"python etcd3, {count} nodes", ours, theirs)

@@ -9,7 +9,7 @@ import time
 import etcd3.etcdrpc as rpc
 import grpc
 
-from cluster import Cluster
+from harness.scenarios import launch
 from etcdctl import VERSIONS, Running
 from raw import Stubs, without_ids
 from recipes_wire import Recipes, election
@@ -193,7 +193,7 @@ SCENES = [
 
 
 def play(system, scene):
-    with Cluster(system) as cluster:
+    with launch(system) as cluster:
         played = Scene(cluster.nodes[0].etcd)
         try:
             scene(played)
@@ -243,7 +243,7 @@ class Contender(threading.Thread):
 
 def contend(checks, system, count, kill):
     """Clients on all nodes that stay want one lock; the log must show one holder at a time."""
-    with Cluster(system, count) as cluster:
+    with launch(system, count) as cluster:
         victim = cluster.leader() if kill else None
         nodes = [node for node in cluster.nodes if node is not victim]
         stubs = Stubs(nodes[0].etcd)
@@ -260,7 +260,7 @@ def contend(checks, system, count, kill):
         if victim:
             while len(log) < 10:
                 time.sleep(0.01)
-            victim.end(signal.SIGKILL)
+            victim.stop(signal.SIGKILL)
         for contender in contenders:
             contender.join(90)
         stubs.close()
@@ -275,7 +275,7 @@ def contend(checks, system, count, kill):
 
 def queue_outlives_the_leader(checks, system):
     """Waiters on both followers; the leader dies while they wait; all come in their order."""
-    with Cluster(system, 3) as cluster:
+    with launch(system, 3) as cluster:
         victim = cluster.leader()
         nodes = [node for node in cluster.nodes if node is not victim]
         channels = [grpc.insecure_channel(node.etcd) for node in nodes]
@@ -291,7 +291,7 @@ def queue_outlives_the_leader(checks, system):
             fields = {"name": b"e", "lease": lease, "value": b"%d" % (number + 1)}
             waiting.append(recipes[number % 2].begin("Campaign", timeout=120, **fields))
             scene.until(lambda lease=lease: b"e/%x" % lease in scene.keys())
-        victim.end(signal.SIGKILL)
+        victim.stop(signal.SIGKILL)
         leader = patiently(lambda: scene.recipes.call("Leader", name=b"e")).kv
         held = election["LeaderKey"](
             name=b"e", key=leader.key, rev=leader.create_revision, lease=leader.lease
@@ -319,7 +319,7 @@ def queue_outlives_the_leader(checks, system):
 
 def etcdctl_recipes(checks, system, version):
     """etcdctl's lock and elect run in the client; the service must understand their keys."""
-    with Cluster(system) as cluster:
+    with launch(system) as cluster:
         endpoint = cluster.nodes[0].etcd
         run = lambda *words: Running(  # noqa: E731
             [VERSIONS[version], "--endpoints", endpoint, *words]

@@ -9,7 +9,7 @@ from grpc_reflection.v1alpha.proto_reflection_descriptor_database import (
     ProtoReflectionDescriptorDatabase,
 )
 
-from cluster import Cluster
+from harness.scenarios import launch
 
 SERVICES = [
     "etcdserverpb.Auth", "etcdserverpb.Cluster", "etcdserverpb.KV", "etcdserverpb.Lease",
@@ -64,7 +64,7 @@ def call(pool, channel, name, /, **fields):
 
 
 def compare(checks, system):
-    with Cluster(system) as cluster, grpc.insecure_channel(cluster.nodes[0].etcd) as channel:
+    with launch(system) as cluster, grpc.insecure_channel(cluster.nodes[0].etcd) as channel:
         database = ProtoReflectionDescriptorDatabase(channel)
         if system == "etcd":
             try:

@@ -10,7 +10,7 @@ import time
 import etcd3.etcdrpc as rpc
 import grpc
 
-from cluster import Cluster
+from harness.scenarios import launch
 
 PREFIX = b"rolling/"
 
@@ -65,7 +65,7 @@ class Writer(threading.Thread):
 
 
 def compare(checks, system):
-    with Cluster(system, 3) as cluster:
+    with launch(system, 3) as cluster:
         leader = cluster.leader()
         writer = Writer(cluster.nodes)
         writer.start()
@@ -74,13 +74,13 @@ def compare(checks, system):
             writer.wait_for(50)
             logged = len(node.log)
             leads = cluster.leader() is node
-            node.end()
+            node.stop()
             if system == "martlet" and leads:
                 checks.check("rolling restart: the leader hands over before it stops",
                              is_handed_over(node.log[logged:]), node.log[logged:])
             writer.wait_for(50)
-            node.start()
-            cluster.wait_ready([node])
+            node.start(wait=False)
+            cluster.wait_readable([node])
         writer.end()
         checks.equal("rolling restart: no write fails", writer.failures, [])
         found = stored(cluster.nodes[0])

@@ -8,7 +8,8 @@ from pathlib import Path
 import etcd3.etcdrpc as rpc
 import grpc
 
-from cluster import MARTLET, Cluster, address, etcd_binary, wait_until
+from harness import MARTLET, etcd_program, free_address
+from harness.scenarios import eventually, new_cluster
 
 
 def compare(checks, system):
@@ -23,7 +24,7 @@ def for_clients(checks):
     with tempfile.TemporaryDirectory() as folder:
         folder = Path(folder)
         make_certificate(folder)
-        etcd, http, kafka = address(), address(), address()
+        etcd, http, kafka = free_address(), free_address(), free_address()
         with open(folder / "log", "wb") as log:
             node = subprocess.Popen(
                 [MARTLET, "start", "--dev", "--data-dir", folder / "data", "--etcd", etcd,
@@ -40,7 +41,7 @@ def for_clients(checks):
 def converse(checks, folder, etcd):
     trusted = ["--cacert", folder / "server.pem"]
     identified = [*trusted, "--cert", folder / "server.pem", "--key", folder / "server.key"]
-    ctl = [etcd_binary("etcdctl"), "--endpoints", f"https://{etcd}", "--command-timeout", "3s",
+    ctl = [etcd_program("etcdctl"), "--endpoints", f"https://{etcd}", "--command-timeout", "3s",
            "--dial-timeout", "3s"]
     deadline = time.monotonic() + 20
     while run([*ctl, *identified, "get", "a"]).returncode and time.monotonic() < deadline:
@@ -80,28 +81,28 @@ def make_certificate(folder):
 
 def between_nodes(checks):
     """Three nodes with certificates of one authority; then one of them comes with another's."""
-    cluster = Cluster("martlet", 3)
+    cluster = new_cluster("martlet", 3)
     ours, theirs = cluster.folder / "ours", cluster.folder / "theirs"
     for authority in (ours, theirs):
         make_authority(authority, [node.name for node in cluster.nodes])
-    plain = {node.name: list(node.command) for node in cluster.nodes}
+    plain = cluster.nodes[0].command
     for node in cluster.nodes:
-        node.command = plain[node.name] + peer_files(ours, node)
-    with cluster:
+        node.flags = peer_files(ours, node)
+    with cluster.boot():
         checks.check("peer tls: a write through each node",
                      all(put(node, f"k{node.name}") for node in cluster.nodes))
         leader = cluster.leader()
         odd = next(node for node in cluster.nodes if node is not leader)
         others = [node for node in cluster.nodes if node is not odd]
-        for what, command in {
-            "another authority's certificate": plain[odd.name] + peer_files(theirs, odd),
-            "no certificate": plain[odd.name],
+        for what, flags in {
+            "another authority's certificate": peer_files(theirs, odd),
+            "no certificate": [],
         }.items():
-            odd.end()
+            odd.stop()
             logged = {node.name: len(node.log) for node in others}
-            odd.command = command
-            odd.start()
-            refused = wait_until(lambda: any(
+            odd.flags = flags
+            odd.start(wait=False)
+            refused = eventually(lambda: any(
                 "TLS" in node.log[logged[node.name]:] or "SSL" in node.log[logged[node.name]:]
                 for node in others), 20)
             checks.check(f"peer tls: the others refuse {what}, and say so", refused,
@@ -109,59 +110,59 @@ def between_nodes(checks):
             checks.check(f"peer tls: with {what} a node serves nothing", not put(odd, "odd"))
             checks.check(f"peer tls: the others go on beside {what}",
                          all(put(node, f"k{node.name}") for node in others))
-        odd.end()
-        odd.command = plain[odd.name] + peer_files(ours, odd)
-        odd.start()
-        cluster.wait_ready([odd])
+        odd.stop()
+        odd.flags = peer_files(ours, odd)
+        odd.start(wait=False)
+        cluster.wait_readable([odd])
         checks.check("peer tls: with its own certificate the node is back", put(odd, "back"))
-    with_half = run([MARTLET, *plain["n1"][1:], *peer_files(ours, cluster.nodes[0])[:2]])
+    with_half = run([*plain, *peer_files(ours, cluster.nodes[0])[:2]])
     checks.equal("peer tls: a certificate without key and authority is refused in three lines",
                  (with_half.returncode, len(with_half.stderr.splitlines())), (64, 3))
 
 
 def joining(checks):
     """A node joins where clients, too, connect by TLS alone and show certificates."""
-    cluster = Cluster("martlet", 1)
+    cluster = new_cluster("martlet", 1)
     first = cluster.nodes[0]
     ours = cluster.folder / "ours"
     make_authority(ours, ["n1", "n2"])
-    first.command += peer_files(ours, first) + client_files(ours, first)
-    first.start()
+    first.flags += peer_files(ours, first) + client_files(ours, first)
+    first.start(wait=False)
     try:
         join_by_tls(checks, cluster, first, ours)
     finally:
-        cluster.stop()
+        cluster.close()
 
 
 def join_by_tls(checks, cluster, first, ours):
     def ctl(node, *words):
-        return run([etcd_binary("etcdctl"), "--endpoints", f"https://{node.etcd}",
+        return run([etcd_program("etcdctl"), "--endpoints", f"https://{node.etcd}",
                     "--cacert", ours / "ca.pem", "--cert", ours / "n1.pem",
                     "--key", ours / "n1.key", "--command-timeout", "3s", *words])
 
     checks.check("join by tls: the first node serves",
-                 wait_until(lambda: ctl(first, "put", "a", "1").returncode == 0, 20), first.log[-1000:])
-    second = cluster.new_node("n2")
+                 eventually(lambda: ctl(first, "put", "a", "1").returncode == 0, 20), first.log[-1000:])
+    second = cluster.new_node()
     add = ["member", "add", "n2", f"--peer-urls=https://{second.peer}", "--learner"]
     # On a busy machine etcdctl may give up a moment before its answer: what counts is that it is done.
     checks.check("join by tls: it is added",
-                 wait_until(lambda: ctl(first, *add).returncode == 0
+                 eventually(lambda: ctl(first, *add).returncode == 0
                             or second.peer in ctl(first, "member", "list").stdout, 20),
                  ctl(first, "member", "list"))
-    plain = list(second.command)
-    second.command = plain + peer_files(ours, second) + client_files(ours, second)
-    refused = run(second.command)
+    files = peer_files(ours, second) + client_files(ours, second)
+    second.membership = ["--join", first.etcd]
+    refused = run(second.command + files)
     checks.check("join by tls: in plain text nobody answers, in three lines",
                  refused.returncode != 0 and len(refused.stderr.splitlines()) == 3, refused)
-    by_tls = [f"https://{first.etcd}" if word == first.etcd else word for word in plain]
-    half = run(by_tls)
+    second.membership = ["--join", f"https://{first.etcd}"]
+    half = run(second.command)
     checks.check("join by tls: without certificates it is refused, and told which flags",
                  half.returncode == 64 and "--peer-ca-file" in half.stderr, half)
-    second.command = by_tls + peer_files(ours, second) + client_files(ours, second)
-    second.start()
+    second.flags = files
+    second.start(wait=False)
     learned = ["get", "a", "--consistency=s", "--print-value-only"]
     checks.check("join by tls: it joins and has what was written",
-                 wait_until(lambda: ctl(second, *learned).stdout == "1\n", 20), second.log[-1500:])
+                 eventually(lambda: ctl(second, *learned).stdout == "1\n", 20), second.log[-1500:])
 
 
 def client_files(folder, node):

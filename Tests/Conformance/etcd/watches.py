@@ -10,7 +10,7 @@ import time
 import etcd3.etcdrpc as rpc
 import grpc
 
-from cluster import Cluster
+from harness.scenarios import launch
 from raw import Stubs, without_ids
 
 PROGRESS = b"\x1a\x00"  # WatchRequest.progress_request
@@ -195,8 +195,8 @@ def timely(checks, system):
     flag = "watch-progress-notify-interval=200ms"
     for each in (system, "etcd"):
         name = f"--experimental-{flag}" if each == "etcd" else f"--{flag}"
-        with Cluster(each, flags=[name]) as cluster:
-            stubs = Stubs(cluster.endpoints[0])
+        with launch(each, flags=[name]) as cluster:
+            stubs = Stubs(cluster.etcd_addresses[0])
             revision = stubs.kv.Put(rpc.PutRequest(key=b"noisy"), timeout=10).header.revision
             talk = Conversation(stubs)
             talk.create(b"quiet", progress_notify=True, answers=4)
@@ -208,8 +208,8 @@ def timely(checks, system):
 
 def compare(checks, system):
     timely(checks, system)
-    with Cluster(system) as ours, Cluster("etcd") as theirs:
-        stubs = Stubs(ours.endpoints[0]), Stubs(theirs.endpoints[0])
+    with launch(system) as ours, launch("etcd") as theirs:
+        stubs = Stubs(ours.etcd_addresses[0]), Stubs(theirs.etcd_addresses[0])
         for conversation in CONVERSATIONS:
             talks = [Conversation(one) for one in stubs]
             for talk in talks:

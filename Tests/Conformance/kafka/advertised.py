@@ -6,7 +6,8 @@ import threading
 
 import etcd3.etcdrpc as rpc
 import grpc
-from cluster import Cluster, free_port
+from harness import free_port
+from harness.scenarios import new_cluster
 from kcat import kcat
 
 
@@ -38,12 +39,12 @@ class Forwarding:
 
 
 def compare(checks, _system):
-    cluster = Cluster("martlet")
+    cluster = new_cluster("martlet")
     node = cluster.nodes[0]
     etcd, kafka = (Forwarding(("127.0.0.2", free_port())) for _ in range(2))
-    node.command[node.command.index("--kafka") + 1] = "0.0.0.0:%d" % kafka.target[1]
-    node.command += ["--kafka-advertised", kafka.address, "--etcd-advertised", etcd.address]
-    with cluster:
+    node.hosts["kafka"], node.ports["kafka"] = "0.0.0.0", kafka.target[1]
+    node.flags += ["--kafka-advertised", kafka.address, "--etcd-advertised", etcd.address]
+    with cluster.boot():
         # By the address behind the NAT, as a machine there would begin; the rest goes as told.
         first = "127.0.0.2:%d" % kafka.target[1]
         code, _, err = kcat(first, "-P", "-t", "parcels", stdin=b"one\ntwo\n")

@@ -10,7 +10,8 @@ import select
 import socket
 import struct
 
-from cluster import Cluster
+from harness.footprint import resident_bytes
+from harness.scenarios import launch
 
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_FETCH, API_VERSIONS = 0, 1, 2, 3, 9, 18
 CREATE_TOPICS, CONFIGS, LOG_DIRS, USERS, PRODUCERS = 19, 32, 35, 50, 61
@@ -38,7 +39,7 @@ def compare(checks, _system):
     # The node begins with the soft limit that most systems set, and has to take the rest by itself.
     _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (1024, descriptors))
-    with Cluster("martlet") as cluster:
+    with launch("martlet") as cluster:
         resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
         subject = Subject(checks, cluster.nodes[0])
         # First, as what others leave behind would be used again.
@@ -125,7 +126,7 @@ class Subject:
 
     def still_serves(self, after):
         serves = self.node.is_running and len(self.versions()) > 40
-        memory = self.node.resident_bytes if self.node.is_running else 0
+        memory = resident_bytes(self.node) if self.node.is_running else 0
         self.checks.check(f"after {after}: serves, memory bounded", serves and memory < MEMORY_MAX,
                           f"{memory >> 20} MiB\n{self.node.log[-1500:]}")
 
@@ -138,7 +139,7 @@ def idlers(subject, descriptors):
     if idle < IDLE:
         print(f"fewer than {IDLE}, as a process may have {descriptors} descriptors", flush=True)
     subject.ask(request(CREATE_TOPICS, 2, listed([new_topic(b"quiet")]) + struct.pack(">ib", 5000, 0)))
-    before = subject.node.resident_bytes
+    before = resident_bytes(subject.node)
     # Addresses of their own leave 127.0.0.1 its ports.
     silent = subject.connections(idle, "127.0.0.3")
     place = text(b"quiet") + listed([struct.pack(">iqi", 0, 0, 1 << 20)])
@@ -150,7 +151,7 @@ def idlers(subject, descriptors):
         waiting.register(connection, select.POLLIN)
         polls[connection.fileno()] = connection
     subject.still_serves(f"{idle} idle connections and {count} fetches that wait")
-    grown = subject.node.resident_bytes - before
+    grown = resident_bytes(subject.node) - before
     subject.checks.check("they cost little memory", grown < IDLE_MEMORY_MAX, f"{grown >> 20} MiB")
     subject.checks.equal("and have no answer yet", waiting.poll(0), [])
     part = compressed_batch(gzip.compress(b"\x0c\0\0\0\1\1\0"), 1)
@@ -179,13 +180,13 @@ def slow_readers(subject):
     fetch = request(FETCH, 4, struct.pack(">iiiib", -1, 1000, 1, ASKED, 0)
                     + listed([text(b"large") + listed([partition])]))
     subject.ask(fetch)
-    before = subject.node.resident_bytes
+    before = resident_bytes(subject.node)
     slow = [subject.connect() for _ in range(SLOW)]
     for connection in slow:
         connection.sendall(fetch)
     for _ in range(3):
         subject.checks.check("among slow readers: others get records", len(subject.ask(fetch)) > 1_000_000)
-    grown = subject.node.resident_bytes - before
+    grown = resident_bytes(subject.node) - before
     subject.checks.check(f"{SLOW} clients that ask for {ASKED} bytes and do not read: memory bounded",
                          grown < SLOW_MEMORY_MAX, f"{grown >> 20} MiB more")
     for connection in slow:

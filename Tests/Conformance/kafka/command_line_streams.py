@@ -7,8 +7,9 @@ import threading
 import time
 from pathlib import Path
 
-from clients import PYTHON
-from cluster import MARTLET, Cluster, address
+from programs import PYTHON
+from harness import MARTLET, free_address
+from harness.scenarios import launch
 from kcat import kcat
 
 MEMBER = Path(__file__).with_name("member_client.py")
@@ -29,7 +30,7 @@ def compare(checks, kafka, run, refused):
     equal("a topic is deleted", martlet("topic", "delete", "copy"), b"deleted topic copy\n",
           f"note: to undo this, see 'martlet trash list --endpoints {kafka}'\n")
     refused(checks, "and gone", martlet("topic", "describe", "copy"), "there is no topic 'copy'", 1)
-    refused(checks, "no node of Kafka's", run("topic", "list", "--endpoints", address()),
+    refused(checks, "no node of Kafka's", run("topic", "list", "--endpoints", free_address()),
             "cannot connect to", 69)
 
 
@@ -201,7 +202,7 @@ def _consumer_protocol(checks, martlet, refused, kafka):
 def kills(checks, run):
     """Nodes are killed while lines are written and read: each is there once, in its order."""
     lines = [b"%d %s" % (number, b"x" * 100) for number in range(30_000)]
-    with Cluster("martlet", 3) as cluster:
+    with launch("martlet", 3) as cluster:
         brokers = ["--endpoints", ",".join(node.kafka for node in cluster.nodes), "--timeout", "20"]
         checks.equal("command line, a topic for lines",
                      run("topic", "create", "lines", "--partitions", "1", *brokers)[1:], ("", 0))
@@ -220,10 +221,10 @@ def kills(checks, run):
                 writer.stdin.flush()
             except BrokenPipeError:
                 raise RuntimeError(f"the writer ended: {writer.stderr.read()}") from None
-            node.end(signal.SIGKILL)
+            node.stop(signal.SIGKILL)
             time.sleep(1)
-            node.start()
-            cluster.wait_ready([node])
+            node.start(wait=False)
+            cluster.wait_readable([node])
         said, errors = writer.communicate(timeout=120)
         checks.equal("command line, every line is written while nodes are killed",
                      (said, errors), (b"wrote 30000 records to lines, 1 partition\n", b""))

@@ -3,7 +3,8 @@
 import json
 import subprocess
 
-from cluster import MARTLET, Cluster, wait_until
+from harness import MARTLET
+from harness.scenarios import eventually, launch
 
 SECONDS = 60
 
@@ -130,7 +131,7 @@ def rebalances(checks, title, brokers):
 
 
 def soon(holds):
-    return wait_until(holds, SECONDS)
+    return eventually(holds, SECONDS)
 
 
 def listing(brokers, wanted):
@@ -142,7 +143,7 @@ def listing(brokers, wanted):
 def compare(checks, _system):
     for count in (1, 3):
         title = f"kcat, {count} node" + ("s" if count > 1 else "")
-        with Cluster("martlet", count) as cluster:
+        with launch("martlet", count) as cluster:
             brokers = ",".join(node.kafka for node in cluster.nodes)
             listed = listing(brokers, f"{count} brokers")
             checks.check(f"{title}: lists the brokers", f"{count} brokers" in listed, listed)

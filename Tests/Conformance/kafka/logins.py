@@ -6,17 +6,18 @@ import sys
 import tempfile
 from pathlib import Path
 
-from clients import HERE, PYTHON, SECONDS
-from cluster import MARTLET, Cluster, address
+from programs import HERE, PYTHON, SECONDS
+from harness import MARTLET, free_address
+from harness.scenarios import launch
 from tls import make_certificate
 
 USERS = {"alice": "pencil", "bob,=": "p\u00e9ncil"}
 
 
 def compare(checks, _system):
-    with Cluster("martlet", 3, ["--kafka-auth", "password",
+    with launch("martlet", 3, ["--kafka-auth", "password",
                                 "--kafka-session-lifetime", "10s"]) as cluster:
-        endpoints = ["--endpoints", ",".join(cluster.endpoints)]
+        endpoints = ["--endpoints", ",".join(cluster.etcd_addresses)]
         administer(checks, endpoints)
         brokers = ",".join(node.kafka for node in cluster.nodes)
         converse(checks, "in plain text", "SASL_PLAINTEXT", brokers)
@@ -116,7 +117,7 @@ def by_tls(checks, demand, protocol):
     with tempfile.TemporaryDirectory() as folder:
         folder = Path(folder)
         make_certificate(folder)
-        etcd, http, kafka = address(), address(), address()
+        etcd, http, kafka = free_address(), free_address(), free_address()
         certificate = ["--cert-file", folder / "server.pem", "--key-file", folder / "server.key",
                        "--client-ca-file", folder / "server.pem"]
         node = subprocess.Popen(

@@ -1,10 +1,9 @@
 """Partitions that move between three nodes while a producer writes to them, and leaders by choice."""
 
-import json
 import subprocess
 
-from clients import HERE, PYTHON, SECONDS
-from cluster import Cluster
+from programs import SECONDS, run_client
+from harness.scenarios import launch
 
 
 def read(brokers):
@@ -14,20 +13,15 @@ def read(brokers):
 
 
 def compare(checks, _system):
-    with Cluster("martlet", 3) as cluster:
+    with launch("martlet", 3) as cluster:
         brokers = ",".join(node.kafka for node in cluster.nodes)
-        done = subprocess.run([str(PYTHON), "-B", str(HERE / "moves_client.py"), brokers],
-                              capture_output=True, text=True, timeout=SECONDS)
-        for line in done.stdout.splitlines():
-            what, holds, detail = json.loads(line)
-            checks.check(f"moves: {what}", holds, detail)
-        checks.check("moves: ran to its end", done.returncode == 0, done.stderr[-3000:])
+        run_client(checks, "moves", "moves_client.py", brokers)
         before = read(brokers)
         # Each start reads in the control group's log of all the places where the partition has been.
         for node in cluster.nodes:
-            node.end()
-            node.start()
-            cluster.wait_ready([node])
+            node.stop()
+            node.start(wait=False)
+            cluster.wait_readable([node])
         checks.check("moves: every node starts again", all(node.is_running for node in cluster.nodes))
         after = read(brokers)
         checks.check("moves: and has kept what came to it", bool(before) and after == before,

@@ -4,7 +4,7 @@ import subprocess
 from pathlib import Path
 
 from bad_requests import API_VERSIONS, Subject, request
-from cluster import Cluster
+from harness.scenarios import new_cluster
 
 CHOSEN = Path("/proc/sys/net/ipv4/tcp_congestion_control")
 
@@ -15,11 +15,12 @@ def sockets_to(address):
 
 
 def compare(checks, _system):
-    cluster = Cluster("martlet", 3)
+    cluster = new_cluster("martlet", 3)
     near, far, _ = cluster.nodes
-    far.command[far.command.index(far.kafka)] = far.kafka.replace("127.0.0.1", "0.0.0.0")
-    far.command += ["--kafka-advertised", far.kafka]
-    with cluster:
+    far.flags += ["--kafka-advertised", far.kafka]
+    far.hosts["kafka"] = "0.0.0.0"
+    with cluster.boot():
+        far.hosts.clear()  # Clients come by loopback.
         for node, what, wanted in ((near, "a loopback address", "reno"),
                                    (far, "all addresses", CHOSEN.read_text().strip())):
             with Subject(checks, node).connect() as connection:

@@ -9,10 +9,21 @@ import subprocess
 import time
 from pathlib import Path
 
-from clients import PYTHON
+from harness import ROOT
 
+PYTHON = ROOT / ".build-venv-kafka" / "bin" / "python"
 HERE = Path(__file__).resolve().parent
-SECONDS_MAX = 300
+SECONDS = 300
+
+
+def run_client(checks, title, name, brokers, *arguments):
+    """Runs a program beside this file to its end, and takes over what it has checked."""
+    done = subprocess.run([str(PYTHON), "-B", str(HERE / name), brokers, *arguments],
+                          capture_output=True, text=True, timeout=SECONDS)
+    for line in done.stdout.splitlines():
+        what, holds, detail = json.loads(line)
+        checks.check(f"{title}: {what}", holds, detail)
+    checks.check(f"{title}: ran to its end", done.returncode == 0, done.stderr[-3000:])
 
 
 class Program:
@@ -43,7 +54,7 @@ class Program:
     def judge(self):
         """Tells it to stop; what it has checked, whether that held, and why not."""
         self.stop()
-        out, err = self.process.communicate(timeout=SECONDS_MAX)
+        out, err = self.process.communicate(timeout=SECONDS)
         ended = "the client ran to its end", self.process.returncode == 0, err[-3000:]
         return [*map(json.loads, out.splitlines()), ended]
 
@@ -54,9 +65,9 @@ def attack(checks, what, program, cluster, *, kills, up, down):
         checks.check(f"{what}: the client has begun", program.has_begun(), program.process.poll())
         for node in itertools.islice(itertools.cycle(cluster.nodes), kills):
             time.sleep(up)
-            node.end(signal.SIGKILL)
+            node.stop(signal.SIGKILL)
             time.sleep(down)
-            node.start()
-            cluster.wait_ready([node])
+            node.start(wait=False)
+            cluster.wait_readable([node])
         for claim, holds, detail in program.judge():
             checks.check(f"{what}: {claim}", holds, detail)

@@ -1,15 +1,13 @@
 """Topics larger than their nodes' memory: killed, left behind, damaged, dropped."""
 
-import json
 import signal
 import subprocess
-from pathlib import Path
 
-from clients import PYTHON
-from cluster import MARTLET, Cluster, wait_until
+from programs import run_client
+from harness import MARTLET
+from harness.scenarios import eventually, launch
 from kcat import kcat
 
-PROGRAM = Path(__file__).resolve().with_name("segments_client.py")
 MEMORY = 8 << 20
 SECONDS = 300
 
@@ -25,7 +23,7 @@ def compare(checks, _system):
 
 def many_partitions(checks):
     """A node lacks the snapshots of many more partitions than are sent at a time, and is then needed."""
-    with Cluster("martlet", 3, ["--record-memory-bytes", str(MEMORY)]) as cluster:
+    with launch("martlet", 3, ["--record-memory-bytes", str(MEMORY)]) as cluster:
         first, second, third = cluster.nodes
         subprocess.run([str(MARTLET), "topic", "create", "many", "--partitions", "100", "--endpoints",
                         first.kafka], check=True, capture_output=True, timeout=SECONDS)
@@ -37,16 +35,16 @@ def many_partitions(checks):
             checks.check("segments: many partitions are written to", code == 0, err[-2000:])
 
         write(lines[:1000])
-        third.end(signal.SIGKILL)
+        third.stop(signal.SIGKILL)
         write(lines[1000:-1000])
-        third.start()
-        cluster.wait_ready([third])
-        second.end(signal.SIGKILL)
+        third.start(wait=False)
+        cluster.wait_readable([third])
+        second.stop(signal.SIGKILL)
         # Each partition's majority is now the third node's to give.
         write(lines[-1000:])
-        first.end(signal.SIGKILL)
-        second.start()
-        cluster.wait_ready([second])
+        first.stop(signal.SIGKILL)
+        second.start(wait=False)
+        cluster.wait_readable([second])
         code, out, err = kcat(third.kafka, "-C", "-t", "many", "-K", ":", "-e", "-q", "-o", "beginning")
         checks.check("segments: who was away serves all records of many partitions",
                      code == 0 and sorted(out.splitlines()) == sorted(lines),
@@ -54,47 +52,40 @@ def many_partitions(checks):
 
 
 def few_partitions(checks):
-    with Cluster("martlet", 3, ["--record-memory-bytes", str(MEMORY)]) as cluster:
+    with launch("martlet", 3, ["--record-memory-bytes", str(MEMORY)]) as cluster:
         first, second, third = cluster.nodes
 
         def client(step, nodes=cluster.nodes):
             brokers = ",".join(node.kafka for node in nodes)
-            done = subprocess.run(
-                [str(PYTHON), "-B", str(PROGRAM), brokers, step],
-                capture_output=True, text=True, timeout=SECONDS)
-            for line in done.stdout.splitlines():
-                what, holds, detail = json.loads(line)
-                checks.check(f"segments: {what}", holds, detail)
-            checks.check(f"segments: {step} ran to its end", done.returncode == 0,
-                         done.stderr[-3000:])
+            run_client(checks, f"segments, {step}", "segments_client.py", brokers, step)
 
         client("write")
         for node in cluster.nodes:
             # Nodes count what they have every few seconds.
-            wait_until(lambda: node.metric("martlet_record_bytes", seconds=10) > 4 * MEMORY, 60)
-            held = [node.metric(f"martlet_record_{what}bytes", seconds=10) for what in ("", "memory_")]
+            eventually(lambda: node.metric("martlet_record_bytes") > 4 * MEMORY, 60)
+            held = [node.metric(f"martlet_record_{what}bytes") for what in ("", "memory_")]
             checks.check(f"segments: {node.name} has most of it on disk only",
                          held[0] > 4 * MEMORY and held[1] < 2 * MEMORY, held)
 
         for node in cluster.nodes:
-            node.end(signal.SIGKILL)
-        cluster.start()
+            node.stop(signal.SIGKILL)
+        cluster.boot()
         client("read")
 
-        third.end(signal.SIGKILL)
+        third.stop(signal.SIGKILL)
         client("more", [first, second])
-        third.start()
-        cluster.wait_ready([third])
+        third.start(wait=False)
+        cluster.wait_readable([third])
         # As many bytes as the others: it has been sent what it lacked.
         checks.check(
             "segments: who was away has all again",
-            wait_until(lambda: abs(third.metric("martlet_record_bytes", seconds=10)
-                                   - first.metric("martlet_record_bytes", seconds=10)) < 1 << 20, 60),
-            [node.metric("martlet_record_bytes", seconds=10) for node in cluster.nodes])
-        first.end(signal.SIGKILL)
+            eventually(lambda: abs(third.metric("martlet_record_bytes")
+                                   - first.metric("martlet_record_bytes")) < 1 << 20, 60),
+            [node.metric("martlet_record_bytes") for node in cluster.nodes])
+        first.stop(signal.SIGKILL)
         client("read", [second, third])
-        first.start()
-        cluster.wait_ready([first])
+        first.start(wait=False)
+        cluster.wait_readable([first])
 
         # The oldest segments of one node rot; whoever leads there loses its voice and is repaired.
         for path in segments(second)[::2]:
@@ -107,5 +98,5 @@ def few_partitions(checks):
         subprocess.run([MARTLET, "trash", "purge", "--all", "--yes", "--endpoints", first.etcd],
                        check=True, capture_output=True, timeout=SECONDS)
         checks.check("segments: what was dropped leaves no files",
-                     wait_until(lambda: not any(segments(node) for node in cluster.nodes), 60),
+                     eventually(lambda: not any(segments(node) for node in cluster.nodes), 60),
                      [len(segments(node)) for node in cluster.nodes])

@@ -1,4 +1,4 @@
-"""Loopback ports for the servers of tests. The conformance scripts use this module too."""
+"""Loopback ports for the servers of tests."""
 
 import json
 import random
@@ -43,3 +43,7 @@ def free_port() -> int:
         if port not in FIXTURE_PORTS and reserve_port(port):
             return port
     raise RuntimeError(f"no free port in {PORTS}")
+
+
+def free_address() -> str:
+    return f"127.0.0.1:{free_port()}"

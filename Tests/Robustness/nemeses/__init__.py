@@ -37,7 +37,7 @@ class Nemesis:
 
     def endpoints(self):
         """Where clients connect."""
-        return self.cluster.endpoints
+        return self.cluster.etcd_addresses
 
     def inflict(self, until):
         """Faults until then, by the monotonic clock; some may last until `heal`."""
@@ -55,7 +55,7 @@ class Nemesis:
     def revive(self, node):
         node.has_stopped()
         if not node.is_running:
-            node.start()
+            node.start(wait=False)
 
     def note(self, what):
         self.facts.append(what)

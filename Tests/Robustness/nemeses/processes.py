@@ -30,12 +30,12 @@ class Kill(Nemesis):
             victims = self.victims()
             for node in victims:
                 self.effects += node.is_running
-                node.end(signal.SIGKILL)
+                node.stop(signal.SIGKILL)
             self.note(f"killed {' '.join(node.name for node in victims)}")
             self.pause(self.chance.uniform(0.1, 1.5), until)
             for node in victims:
-                node.start()
-            self.cluster.wait_ready(victims)
+                node.start(wait=False)
+            self.cluster.wait_readable(victims)
 
 
 class KillLeader(Kill):
@@ -85,9 +85,9 @@ class ClockJumps(Nemesis):
             node.shim.realtime_offset_ns = int(self.chance.uniform(-48, 48) * HOUR_NANOSECONDS)
             self.note(f"{node.name}'s clock is {node.shim.realtime_offset_ns // 10**9} s off")
             if self.chance.random() < 0.15:
-                node.end(signal.SIGKILL)
-                node.start()
-                self.cluster.wait_ready([node])
+                node.stop(signal.SIGKILL)
+                node.start(wait=False)
+                self.cluster.wait_readable([node])
 
     def heal(self):
         for node in self.cluster.nodes:

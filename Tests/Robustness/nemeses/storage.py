@@ -63,7 +63,7 @@ class FailingSync(Nemesis):
             self.note(f"a sync of {node.name} failed")
             self.pause(self.chance.uniform(0.1, 1), until)
             self.revive(node)
-            self.cluster.wait_ready([node])
+            self.cluster.wait_readable([node])
 
     def heal(self):
         for node in self.cluster.nodes:
@@ -89,7 +89,7 @@ class SmallDevice(Nemesis):
         self.note(f"{node.name} stopped, as its device takes nothing more")
         if self.pause(1, until):
             self.repair(node)
-            self.cluster.wait_ready([node])
+            self.cluster.wait_readable([node])
         self.pause(until, until)
 
     def repair(self, node):
@@ -97,7 +97,7 @@ class SmallDevice(Nemesis):
         node.disk.resize(1 << 30)
         node.disk.repair()
         node.disk.mount()
-        node.start()
+        node.start(wait=False)
         self.note(f"{node.name}'s device is whole again")
 
     def heal(self):
@@ -146,18 +146,18 @@ class PowerLoss(Nemesis):
             (node.disk.mount_point / "unsynced").write_bytes(b"lost with the power")
         copies = [node.disk.copy() for node in nodes]
         for node in nodes:
-            node.end(signal.SIGKILL)
+            node.stop(signal.SIGKILL)
         for node, copied in zip(nodes, copies):
             node.disk.replace(copied)
             if not node.disk.is_lost("unsynced"):
                 raise AssertionError("a copy of the device has what was never synced")
             self.start(node)
         self.note("all nodes lost power")
-        self.cluster.wait_ready(nodes)
+        self.cluster.wait_readable(nodes)
 
     def start(self, node):
         self.effects += 1
-        node.start()
+        node.start(wait=False)
 
 
 class PowerLossWithValueFiles(PowerLoss):
@@ -168,7 +168,7 @@ class PowerLossWithValueFiles(PowerLoss):
 
     def start(self, node):
         self.effects += self.cluster.system == "etcd" or any(node.data.rglob("*.values"))
-        node.start()
+        node.start(wait=False)
 
 
 class LyingSync(PowerLoss):
@@ -189,7 +189,7 @@ class LyingSync(PowerLoss):
     def start(self, node):
         self.effects += node.shim.told_lies
         node.shim.lies = 0
-        node.start()
+        node.start(wait=False)
 
 
 class BitFlips(Nemesis):
@@ -203,13 +203,13 @@ class BitFlips(Nemesis):
     def inflict(self, until):
         while self.pause(self.chance.uniform(0.5, 1.5), until):
             node = self.cluster.follower(self.chance)
-            node.end(signal.SIGKILL)
+            node.stop(signal.SIGKILL)
             logged = len(node.log)
             for file in self.chance.sample(self.files(node), 1):
                 self.flip(file)
                 self.note(f"bits of {node.name}'s {file.name} flipped")
-            node.start()
-            self.cluster.wait_ready([node])
+            node.start(wait=False)
+            self.cluster.wait_readable([node])
             self.effects += "found corrupt data on disk" in node.log[logged:]
             while node.metric("martlet_groups_damaged") and self.pause(0.1, until):
                 pass

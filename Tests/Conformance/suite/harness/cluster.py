@@ -1,9 +1,11 @@
-"""Clusters of real Martlet processes on loopback."""
+"""Clusters of real Martlet processes on loopback, and of etcd for comparisons."""
 
+import atexit
 import http.client
 import os
 import signal
 import ssl
+import tempfile
 from contextlib import ExitStack, closing
 from pathlib import Path
 
@@ -25,7 +27,10 @@ KAFKA_COMMANDS = ("topic", "produce", "consume", "group")
 
 
 class Node:
-    """One server. `binary`, `flags`, `env`, `wrapper`, `data` and `identity` apply at the next start."""
+    """One server. `binary`, `flags`, `env`, `wrapper`, `data` and `identity` apply at the next start.
+
+    So does `hosts`, which replaces the cluster's host by role.
+    """
 
     def __init__(self, cluster, name, ports=None):
         self.cluster = cluster
@@ -36,6 +41,7 @@ class Node:
         for port in (ports or {}).values():
             wait_until(lambda port=port: reserve_port(port), f"port {port} to be free", 240)
         self.ports = ports or {role: free_port() for role in ("etcd", "kafka", "peer", "http")}
+        self.hosts = {}
         self.binary = cluster.binary
         self.flags = list(cluster.flags)
         self.env = {}
@@ -48,7 +54,7 @@ class Node:
         return self.name
 
     def _address(self, role):
-        return f"{self.cluster.host}:{self.ports[role]}"
+        return f"{self.hosts.get(role, self.cluster.host)}:{self.ports[role]}"
 
     etcd = property(lambda self: self._address("etcd"))
     kafka = property(lambda self: self._address("kafka"))
@@ -69,6 +75,8 @@ class Node:
 
     @property
     def command(self):
+        if self.cluster.system == "etcd":
+            return self._etcd_command()
         words = [*self.wrapper, self.binary, "start", "--name", self.name, "--data-dir", self.data]
         words += ["--etcd", self.etcd, "--kafka", self.kafka, "--http", self.http, "--peer", self.peer]
         if self.identity:
@@ -78,13 +86,20 @@ class Node:
             words += ["--client-ca-file", ca] if self.cluster.client_identity else []
         return words + self.membership + self.flags
 
+    def _etcd_command(self) -> list:
+        words = [*self.wrapper, self.binary, "--name", self.name, "--data-dir", self.data]
+        words += ["--listen-client-urls", self.url, "--advertise-client-urls", self.url]
+        peer = f"http://{self.peer}"
+        words += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--log-level", "warn"]
+        return words + self.membership + self.flags
+
     def start(self, wait=True):
         assert not self.is_running, f"{self.name} is already running"
-        env = self.env
+        command, env = self.command, self.env
         # Small machines default to one shard, which would leave the hops between shards untested.
         if self.binary == MARTLET and not self.wrapper and not os.path.exists(f"{self.data}/node.json"):
             env = {"MARTLET_SHARDS": os.environ.get("MARTLET_SHARDS", "2")} | env
-        self.process = Process(self.command, self.folder / "log", env, cwd=self.folder)
+        self.process = Process(command, self.folder / "log", env, cwd=self.folder)
         if wait:
             self.wait_ready()
 
@@ -94,6 +109,21 @@ class Node:
             return self.get("/readyz")[0] == 200
 
         wait_until(is_ready, f"{self.name} to be ready", 120, ignore=(OSError, http.client.HTTPException))
+
+    def wait_readable(self, timeout: float = 120) -> None:
+        """Wait until the plaintext etcd port answers a linearizable read, or asks for a login."""
+
+        def answers() -> bool:
+            assert self.is_running, f"{self.name} exited:\n{self.log[-3000:]}"
+            with EtcdClient(self.etcd, timeout=2) as client:
+                try:
+                    client.get(b"\0")
+                except grpc.RpcError as error:
+                    if "user name is empty" not in (error.details() or ""):
+                        raise
+            return True
+
+        wait_until(answers, f"{self.name} to answer a read", timeout, ignore=grpc.RpcError)
 
     def stop(self, how=signal.SIGTERM):
         return self.process.stop(how) if self.process else None
@@ -123,12 +153,15 @@ class Cluster:
 
     `secured` turns on TLS on every port, etcd authentication and SCRAM. `dns_only` leaves the IP address
     out of the certificates. With `client_certs`, the etcd port requires a certificate, whose CN is the user.
-    `ports` fixes the ports, by node name and role.
+    `ports` fixes the ports, by node name and role. Without a `folder`, the cluster has a temporary one.
+    `system="etcd"` runs etcd instead of Martlet; start it with `boot`.
     """
+
+    node_class = Node
 
     def __init__(
         self,
-        folder,
+        folder=None,
         size=3,
         secured=False,
         dns_only=True,
@@ -136,26 +169,41 @@ class Cluster:
         flags=(),
         binary=MARTLET,
         ports=None,
+        system="martlet",
     ):
+        self._resources = ExitStack()
+        if folder is None:
+            folder = self._resources.enter_context(tempfile.TemporaryDirectory(prefix=f"{system}-"))
+            atexit.register(self.close)
+            self._resources.callback(atexit.unregister, self.close)
         self.folder = Path(folder)
+        self.system = system
         self.secured = secured
         self.flags = list(flags)
-        self.binary = binary
+        self.binary = etcd_program("etcd") if system == "etcd" else binary
         self.host = "localhost" if secured else "127.0.0.1"
         self.sans = "DNS:localhost" if dns_only else "DNS:localhost,IP:127.0.0.1,IP:::1"
         self.ca = Authority(self.folder) if secured else None
         self.client_identity = self.ca.issue(USER) if client_certs else None
         self.auth_enabled = False
         self.auth_required = False
-        self._resources = ExitStack()
-        self.nodes = [Node(self, f"n{n}", ports and ports[f"n{n}"]) for n in range(1, size + 1)]
+        self.nodes = []
+        for number in range(1, size + 1):
+            self.nodes.append(self.node_class(self, f"n{number}", ports and ports[f"n{number}"]))
         for node in self.nodes:
-            node.membership = ["--cluster", ",".join(f"{other.name}={other.peer}" for other in self.nodes)]
+            node.membership = self._member_flags(self.nodes)
+
+    def _member_flags(self, nodes: list[Node]) -> list[str]:
+        flag, scheme = ("--initial-cluster", "http://") if self.system == "etcd" else ("--cluster", "")
+        return [flag, ",".join(f"{node.name}={scheme}{node.peer}" for node in nodes)]
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
+        self.close()
+
+    def close(self) -> None:
         for node in self.nodes:
             node.kill()
             for port in node.ports.values():
@@ -169,6 +217,11 @@ class Cluster:
     @property
     def endpoints(self):
         return ",".join(node.etcd for node in self.running)
+
+    @property
+    def etcd_addresses(self) -> list[str]:
+        """Of all nodes, running or not."""
+        return [node.etcd for node in self.nodes]
 
     @property
     def bootstrap(self):
@@ -185,6 +238,18 @@ class Cluster:
             self._enable_auth()
         self.wait_for_brokers()
         return self
+
+    def boot(self, timeout: float = 120) -> "Cluster":
+        """Like `start`, but wait only for the default keyspace."""
+        for node in self.nodes:
+            if not node.is_running:
+                node.start(wait=False)
+        self.wait_readable(self.nodes, timeout)
+        return self
+
+    def wait_readable(self, nodes: list[Node], timeout: float = 120) -> None:
+        for node in nodes:
+            node.wait_readable(timeout)
 
     def wait_for_brokers(self):
         """Wait until every running node lists exactly the running nodes as brokers."""
@@ -213,12 +278,14 @@ class Cluster:
 
     def new_node(self):
         """A stopped node that joins this cluster when it is started. Add its `peer` as a member first."""
-        node = Node(self, f"n{len(self.nodes) + 1}")
-        node.membership = self._join_flags()
+        node = self.node_class(self, f"n{len(self.nodes) + 1}")
+        node.membership = self._join_flags(node)
         self.nodes.append(node)
         return node
 
-    def _join_flags(self):
+    def _join_flags(self, new: Node) -> list[str]:
+        if self.system == "etcd":
+            return [*self._member_flags([*self.running, new]), "--initial-cluster-state", "existing"]
         return ["--join", ",".join(node.url for node in self.running)]
 
     def join(self):
@@ -231,7 +298,7 @@ class Cluster:
     def replace(self, old, *flags, new=None, timeout=240):
         """Run `martlet cluster replace`, then kill the old node at once. Returns the new node."""
         new = new or self.new_node()
-        new.membership = self._join_flags()
+        new.membership = self._join_flags(new)
         command = self.cli_command("cluster", "replace", old.name, new.peer, *flags)
         with Process(command, new.folder / "replace.log", {"MARTLET_PASSWORD": PASSWORD}) as cli:
             wait_until(
@@ -244,7 +311,7 @@ class Cluster:
         new.wait_ready()
         return new
 
-    def leader(self):
+    def leader(self, timeout=60):
         """The node that leads the default keyspace."""
 
         def leads(node):
@@ -252,7 +319,7 @@ class Cluster:
                 status = client.maintenance.Status(rpc.StatusRequest())
             return status.leader == status.header.member_id
 
-        return wait_until(lambda: next(filter(leads, self.running), None), "a leader", ignore=grpc.RpcError)
+        return wait_until(lambda: next(filter(leads, self.running), None), "a leader", timeout, grpc.RpcError)
 
     def brokers(self, node=None):
         """The nodes in a Metadata response, by broker ID."""

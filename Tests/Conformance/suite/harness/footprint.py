@@ -6,7 +6,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from .cluster import Node
+from .cluster import Cluster, Node
 
 
 def cpu_seconds(node: Node) -> float:
@@ -14,9 +14,26 @@ def cpu_seconds(node: Node) -> float:
     return time.clock_gettime(~node.process.pid << 3 | 2)
 
 
+def total_cpu_seconds(cluster: Cluster) -> float:
+    return sum(map(cpu_seconds, cluster.running))
+
+
+def _status_bytes(node: Node, field: str) -> int:
+    return int(re.search(rf"{field}:\s+(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) << 10
+
+
 def memory_bytes(node: Node) -> int:
     """Resident anonymous memory."""
-    return int(re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) << 10
+    return _status_bytes(node, "RssAnon")
+
+
+def resident_bytes(node: Node) -> int:
+    return _status_bytes(node, "VmRSS")
+
+
+def most_resident_bytes(node: Node) -> int:
+    """The peak since the process started."""
+    return _status_bytes(node, "VmHWM")
 
 
 def descriptor_count(node: Node) -> int:

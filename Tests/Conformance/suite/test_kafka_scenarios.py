@@ -1,0 +1,41 @@
+"""Kafka's clients while nodes fail or change. The scenarios are in Tests/Conformance/kafka."""
+
+from collections.abc import Callable
+
+import pytest
+
+from harness.scenarios import checking, scenario
+
+LONG = ["advertised", "bad_requests", "logins", "moves", "segments"]
+
+
+@pytest.mark.parametrize(
+    "part", ["kcat", "racks", "pacing"] + [pytest.param(part, marks=pytest.mark.long) for part in LONG]
+)
+def test_scenario(make_cluster: Callable, part: str) -> None:
+    with checking(make_cluster) as checks:
+        scenario(part).compare(checks, "martlet")
+
+
+def test_consumers_follow_leader_epochs_and_topic_ids(make_cluster: Callable) -> None:
+    with checking() as checks:
+        scenario("programs").run_client(checks, "epochs", "epochs_client.py", make_cluster(3).bootstrap)
+
+
+@pytest.mark.parametrize(
+    ("program", "kills", "up", "down"),
+    [
+        # Compactions begin every five seconds.
+        ("compaction_kills_client", 6, 3, 1),
+        pytest.param("kills_client", 6, 0.5, 1.5, marks=pytest.mark.long),
+        pytest.param("bank_client", 9, 1, 1.5, marks=pytest.mark.long),
+    ],
+)
+def test_nodes_are_killed(make_cluster: Callable, program: str, kills: int, up: float, down: float) -> None:
+    cluster, programs = make_cluster(3, start=False), scenario("programs")
+    racked = cluster.nodes if program == "compaction_kills_client" else []
+    for node in racked:
+        node.flags += ["--rack", node.name]
+    with checking() as checks:
+        client = programs.Program(f"{program}.py", cluster.boot(), *(node.name for node in racked))
+        programs.attack(checks, program, client, cluster, kills=kills, up=up, down=down)
