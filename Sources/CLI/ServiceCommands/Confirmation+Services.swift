@@ -1,4 +1,3 @@
-import MartletAdminClient
 import MartletCLISupport
 import MartletClient
 import MartletResources
@@ -14,13 +13,8 @@ extension Confirmation {
         preview.query["dry_run"] = "true"
         preview.effect = .read
         return try await approve(typing: name) {
-            do {
-                let response: PlanResponse = try await client.call(preview)
-                return response.plan
-            } catch let error as MartletError {
-                guard let plan = LossPlan(ifUnsupported: error.message) else { throw error }
-                return plan
-            }
+            let response: PlanResponse = try await client.call(preview)
+            return response.plan
         }
     }
 }

@@ -20,7 +20,7 @@ extension Keyspace {
             try page.listVersions(query)
         case .deleted: try page.listDeleted()
         case .time(let query): page.findRevision(query)
-        case .differences, nil: break
+        case nil: break
         }
         return page.response
     }

@@ -46,10 +46,9 @@ public struct LogComparison: Sendable, Equatable {
 }
 
 extension GroupReport {
-    /// Whether this log would win an election; an older node's is compared by its length alone.
+    /// Whether this log would win an election.
     fileprivate func isBetter(than other: GroupReport?) -> Bool {
         guard let other, lastIndex > 0 else { return lastIndex > 0 }
-        guard let lastTerm, let theirs = other.lastTerm else { return lastIndex > other.lastIndex }
-        return (lastTerm, lastIndex) > (theirs, other.lastIndex)
+        return (lastTerm ?? 0, lastIndex) > (other.lastTerm ?? 0, other.lastIndex)
     }
 }

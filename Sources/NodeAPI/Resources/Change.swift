@@ -31,14 +31,13 @@ public struct Change: Codable, Sendable, Equatable {
         kind == .tenant || kind == .quotas && name.isEmpty ? tenant : "\(tenant)/\(name)"
     }
 
-    /// What the change discards, apart from a deleted resource itself; older servers send none.
+    /// What the change discards, apart from a deleted resource itself.
     public var losses: [String]?
 
     /// Those of `losses` that need consent by name.
     public var risks: [LossPlan.Risk]?
 
-    /// The losses, or those that a topic's update may have if the server gave no verdict.
-    public var expectedLosses: [String] { losses ?? possibleLosses }
+    public var expectedLosses: [String] { losses ?? [] }
 
     /// What a topic's update may delete, judging by the names of its settings.
     public var possibleLosses: [String] {
@@ -137,8 +136,7 @@ public struct ApplyRequest: Codable, Sendable {
     /// Turns this into the request for exactly the changes of a dry run, whose plan has been approved.
     public mutating func confirm(_ preview: ApplyResponse) {
         (dryRun, planId) = (false, preview.planId)
-        // Older servers reject the field, and find no risks.
-        accept = preview.plan.flatMap { $0.risks.isEmpty ? nil : $0.risks.map(\.name) }
+        accept = preview.plan.risks.isEmpty ? nil : preview.plan.risks.map(\.name)
     }
 }
 
@@ -147,11 +145,12 @@ public struct ApplyResponse: Codable, Sendable {
     public let changes: [Change]
     public let planId: String
 
-    /// What the changes discard; older servers send none.
-    public var plan: LossPlan?
+    /// What the changes discard.
+    public var plan: LossPlan
 
-    public init(changes: [Change], planId: String) {
+    public init(changes: [Change], planId: String, plan: LossPlan) {
         self.changes = changes
         self.planId = planId
+        self.plan = plan
     }
 }

@@ -30,8 +30,7 @@ public struct ClusterStatus: Codable, Sendable, Equatable {
         public let leaving: Bool
         public let learner: Bool
 
-        /// Nil from a release that does not report it.
-        public let voter: Bool?
+        public let voter: Bool
         public let safeToStop: Bool
         public let replicas: Int64
         public let inSyncReplicas: Int64

@@ -38,9 +38,8 @@ extension AdminClient {
             )
             return response.plan
         } catch {
-            if error.code == .notFound { return nil }
-            guard let plan = LossPlan(ifUnsupported: error.description) else { throw error }
-            return plan
+            guard error.code == .notFound else { throw error }
+            return nil
         }
     }
 }

@@ -75,15 +75,8 @@ extension AdminClient {
             query: ["tenant": tenant, "dry_run": "true"]
         ).with(credential)
         request.isIdempotent = true
-        do throws(AdminError) {
-            let response: PlanResponse = try await call(request)
-            return response.plan
-        } catch {
-            guard case .rejected(_, let message) = error,
-                let plan = LossPlan(ifUnsupported: message)
-            else { throw error }
-            return plan
-        }
+        let response: PlanResponse = try await call(request)
+        return response.plan
     }
 
     public func revocations(tenant: String?) async throws(AdminError) -> [RevokedCredential] {

@@ -24,8 +24,8 @@ extension AdminClient {
     /// It deletes no resource, takes no risk, and fails with `notFound` if the tenant does not exist.
     public func converge(_ desired: TenantResource) async throws(AdminError) {
         let preview = try await plan(desired)
-        if let losses = preview.plan, !losses.risks.isEmpty {
-            throw .rejected(.conflict, message: losses.refusalCause)
+        guard preview.plan.risks.isEmpty else {
+            throw .rejected(.conflict, message: preview.plan.refusalCause)
         }
         try await apply(preview, of: desired)
     }

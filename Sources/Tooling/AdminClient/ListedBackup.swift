@@ -15,8 +15,8 @@ public struct ListedBackup: Decodable, Sendable {
         public let topics: Int
         public let omitted: Int
 
-        /// How many of `omitted` could not be read; nil from an older node.
-        public let unavailable: Int?
+        /// How many of `omitted` could not be read.
+        public let unavailable: Int
         public let bytes: Int
         public let uploadedBytes: Int
     }

@@ -7,6 +7,7 @@ import time
 from collections import Counter
 from datetime import UTC, datetime
 
+import grpc
 import pytest
 from playwright.sync_api import expect
 
@@ -44,6 +45,13 @@ def refusal(account, *words, code=1):
     done = account.cli("kv", "revert", *words, check=False)
     assert done.returncode == code, done.stderr
     return done.stderr
+
+
+def test_an_unknown_history_query_is_refused(make_cluster):
+    """Release 0.2 plans a revert with field 7, and would take an empty page for nothing to do."""
+    read = make_cluster(1).etcd().channel.unary_unary("/martlet.v1.History/ReadHistory")
+    with pytest.raises(grpc.RpcError, match="missing or unknown"):
+        read(b"\x0a\x01k\x3a\x00", timeout=30)
 
 
 def test_a_deleted_prefix_is_found_and_reverted(tenants):

@@ -120,8 +120,8 @@ import Testing
         #expect(scan.remaining == [0: 2..<4])
     }
 
-    @Test(arguments: [nil, 7]) func cursorsRoundTrip(tag: Int64?) throws {
-        let cursor = OffsetCursor(positions: [0, 1 << 52, OffsetCursor.end, 127], topicTag: tag)
+    @Test func cursorsRoundTrip() throws {
+        let cursor = OffsetCursor(positions: [0, 1 << 52, OffsetCursor.end, 127], topicTag: 7)
         #expect(try OffsetCursor(decoding: Cursor.bytes(of: cursor.text)) == cursor)
         #expect(throws: APIError.self) { try OffsetCursor(decoding: ByteSlice([0x80])) }
     }

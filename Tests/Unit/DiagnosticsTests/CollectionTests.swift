@@ -78,7 +78,7 @@ import Testing
         let reports = try onlyResponse()
         #expect(reports.map(\.error.isEmpty) == [true, true, false])
         #expect(reports.map(\.roundTripMs) == [0, 0, -1])
-        #expect(reports[2].error.hasSuffix("runs an older version"))
+        #expect(reports[2].error.hasSuffix("it is stalled"))
         let report = try #require(ReportJSON.report(from: reports[1].json))
         #expect(report.host?.shards == 2)
         #expect(report.groups?.first?.voters == ["node-1", "node-2", "node-3"])

@@ -28,7 +28,6 @@ import Testing
 
     @Test func aLaterTermOutranksALongerLog() {
         #expect(lags(member(1, (2, 9)), member(2, (3, 7))) == [["g0 n2 1"], []])
-        #expect(lags(member(1, (nil, 9)), member(2, (3, 7))) == [[], ["g0 n1 2"]])
     }
 
     @Test func aSilentMemberIsNotReportedAsCurrent() {

@@ -5,10 +5,9 @@ public import MartletBytes
 /// A linearizable read of one page, with the permissions of a range of the same keys.
 public struct HistoryRequest: Sendable, Equatable {
     public enum Query: Sendable, Equatable {
-        /// Without one, only the keyspace's revisions are returned.
+        /// Required. The number 7 must stay unused, because release 0.2 sends it.
         case versions(VersionsQuery)
         case deleted(DeletedQuery)
-        case differences(DifferencesQuery)
         case time(TimeQuery)
     }
 
@@ -48,11 +47,6 @@ public struct VersionsQuery: Sendable, Equatable {
 
 /// The last version of each deleted key, in key order.
 public struct DeletedQuery: Sendable, Equatable {
-    public init() {}
-}
-
-/// Rejected: the first step of a revert by release 0.2.
-public struct DifferencesQuery: Sendable, Equatable {
     public init() {}
 }
 

@@ -166,7 +166,7 @@ extension Connection {
         )
     }
 
-    /// The nodes' names by broker ID; empty for older nodes and Apache Kafka.
+    /// The nodes' names by broker ID; empty for Apache Kafka.
     package func brokerNames(_ client: KafkaClient) async -> [Int32: String] {
         // Apache Kafka would log the question as an error.
         guard (try? await client.isMartlet()) == true, let node = await directory() else {

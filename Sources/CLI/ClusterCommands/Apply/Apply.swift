@@ -56,8 +56,7 @@ struct Apply: AsyncParsableCommand {
         try await http.withClient { client in
             request.dryRun = true
             let preview = try await client.apply(request)
-            // A server that sends no plan has no trash either.
-            let plan = preview.plan ?? LossPlan(applying: preview.changes, .permanent)
+            let plan = preview.plan
             let report = ChangeReport(preview.changes, isApplied: false)
             if confirmation.isInteractive, !confirmation.dryRun, !plan.isEmpty {
                 for line in report.lines { Output.note(line) }

@@ -70,13 +70,7 @@ extension Cluster {
         }
 
         private func preview(_ member: Member, _ client: EtcdClient) async throws {
-            var node: NodeSummary?
-            do throws(ClientError) {
-                node = try await client.listNodes().first { $0.id == member.id }
-            } catch {
-                guard error.isUnimplemented else { throw error }
-                Output.warn(NodeRemoval.legacyWarning)
-            }
+            let node = try await client.listNodes().first { $0.id == member.id }
             var message = "would remove \(member.label)"
             if let node { message += " and move \(Count.of(Int(node.replicas), "replica"))" }
             let value = member.result("removed", false).appending([

@@ -27,7 +27,7 @@ extension Cluster {
                     .memberList,
                     MemberListRequest()
                 )
-                // Older servers and learners do not serve this call.
+                // etcd and learners do not serve this call.
                 let view: ListNodesResponse? = try? await client.call(
                     .listNodes,
                     ListNodesRequest()

@@ -26,10 +26,6 @@ struct NodeRemoval {
     /// How long to wait for keyspaces to drop the vote of a member that is down or removed by force.
     private static let voteWaitMax = Duration.seconds(10)
 
-    static let legacyWarning =
-        "this server is too old to move replicas before a removal: the member is removed at once, "
-        + "and partitions without a majority on the other nodes can lose records"
-
     /// The risk of not waiting for the member to flush its cache, which only the user can foresee.
     static let writeBackRisk = "write-back-keys"
 
@@ -50,28 +46,20 @@ struct NodeRemoval {
 
     func run(_ client: EtcdClient) async throws {
         let members = try await client.memberList().members
-        guard try await begin(client) else { return }
+        try await begin(client)
         try await Progress.during("removing \(member.label)") {
             try await follow(client, among: members)
         }
     }
 
-    /// Returns false if the server predates the Nodes service and has removed the member at once.
-    private func begin(_ client: EtcdClient) async throws -> Bool {
+    private func begin(_ client: EtcdClient) async throws {
         do throws(ClientError) {
             let _: RemoveNodeResponse = try await client.call(
                 .removeNode,
                 RemoveNodeRequest(id: member.id, force: force, accept: accepted)
             )
-            return true
         } catch {
-            guard error.isUnimplemented else { throw explained(error) }
-            Output.warn(Self.legacyWarning)
-            let _: MemberRemoveResponse = try await client.call(
-                .memberRemove,
-                MemberRemoveRequest(id: member.id)
-            )
-            return false
+            throw explained(error)
         }
     }
 

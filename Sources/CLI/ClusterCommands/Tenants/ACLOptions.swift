@@ -194,7 +194,7 @@ struct ACLOptions: ParsableArguments {
         Output.warn("the '*' in '\(name)' is not a wildcard; --prefix matches the start of a name")
     }
 
-    /// Returns the addresses in canonical form, because older nodes compare them as text.
+    /// Returns the addresses in canonical form.
     private func hosts() throws -> [String] {
         try NameList.parse(host, option: "--host").map { text in
             if text == "*" || text.contains("/") && HostRange(text) != nil { return text }

@@ -105,7 +105,6 @@ extension BackupCommand {
                     )
                 }
             }
-            // Options that are not used are left out, because older nodes do not know them.
             if replace { request.replace = true }
             if keepPartial { request.keepPartial = true }
             var overrides: [String: String] = [:]
@@ -204,13 +203,9 @@ private struct RestoreRun {
             if preview.resources.isEmpty { try preview.checkRestored() }
             for failure in preview.failures ?? [] { Output.warn("cannot restore \(failure)") }
         }
-        // An older node sends no plan.
-        let effects = (preview.replaced ?? []).map {
-            "\($0) loses everything written since the backup"
-        }
-        return try confirmation.approve(
-            preview.plan ?? LossPlan("restore backup \(preview.backup)", effects: effects)
-        )
+        // Only a preview that has failed lacks a plan.
+        guard let plan = preview.plan else { return false }
+        return try confirmation.approve(plan)
     }
 
     private func finish(_ job: BackupJob, isDryRun: Bool) throws {

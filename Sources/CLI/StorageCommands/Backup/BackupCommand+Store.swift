@@ -64,9 +64,9 @@ extension BackupCommand {
                     "keyspaces": .integer(details.keyspaces), "topics": .integer(details.topics),
                     "bytes": .integer(details.bytes), "omitted": .integer(details.omitted),
                     "uploaded_bytes": .integer(details.uploadedBytes),
-                    "unavailable": .integer(details.unavailable ?? 0),
+                    "unavailable": .integer(details.unavailable),
                 ])
-                Self.noteOmitted(details.omitted, details.unavailable ?? 0, from: backup.id)
+                Self.noteOmitted(details.omitted, details.unavailable, from: backup.id)
             }
             output.show(.list(values), table: rows)
         }

@@ -110,12 +110,7 @@ struct Keyspaces: AsyncParsableCommand {
 
         private func recoverability(_ client: EtcdClient) async throws -> Recoverability {
             let drop = confirmation.previews ? DropKeyspaceRequest(name: name) : nil
-            do {
-                return Recoverability(retention: try await client.trash(dryRun: drop).retentionMs)
-            } catch {
-                guard error.isUnimplemented else { throw error }
-                return .permanent
-            }
+            return Recoverability(retention: try await client.trash(dryRun: drop).retentionMs)
         }
 
         private func droppable(_ client: EtcdClient) async throws -> KeyspaceSummary {

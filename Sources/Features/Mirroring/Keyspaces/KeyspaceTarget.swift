@@ -198,8 +198,6 @@ struct KeyspaceTarget {
     }
 
     /// Makes the mirror's next write fail, without a comparison that a busy mirror would always win.
-    ///
-    /// To an older mirror it is another client's write, so it does not resume.
     static func interruptMirror(_ client: any KeyspaceAPI) async throws {
         let exists = Compare(
             result: .greater,
@@ -239,7 +237,7 @@ struct KeyspaceTarget {
         )
     }
 
-    /// Returns nil if there is no need, or the target is etcd or too old.
+    /// Returns nil if there is no need, or the target does not allow it.
     private func raiseRevision(to floor: Int64) async throws -> ImportKeyspaceResponse? {
         guard floor > revision else { return nil }
         do {
@@ -307,7 +305,7 @@ struct KeyspaceTarget {
 }
 
 extension Error {
-    /// The answers of etcd, of older versions, and to a login that may not import.
+    /// The answers of etcd, and to a login that may not import.
     fileprivate var isMirrorUpdateUnavailable: Bool {
         guard let code = (self as? ClientError)?.status?.code else { return false }
         return [3, 6, 7, 9, 12].contains(code)

@@ -4,12 +4,9 @@ internal import MartletKafkaWire
 
 /// Takes the retention of copies over from the target, where the mirror may delete records.
 struct RetentionClaims {
-    private struct Claim {
+    private struct Claim: Equatable {
         let copy: String
         let trims: Bool
-
-        /// When a target that was too old is asked again.
-        var retryAt: ContinuousClock.Instant?
     }
 
     /// While this hidden setting equals `import.source`, a Martlet target applies no retention.
@@ -39,25 +36,19 @@ struct RetentionClaims {
         on target: any KafkaCluster,
         _ monitor: MirrorMonitor
     ) async throws {
-        var claim = Claim(copy: copy.identity, trims: mayTrim(copy.name))
-        if let known = claims[copy.name], known.copy == claim.copy, known.trims == claim.trims {
-            guard let retryAt = known.retryAt, retryAt <= .now else { return }
-        } else if !claim.trims, copy.isTrimmed {
+        let claim = Claim(copy: copy.identity, trims: mayTrim(copy.name))
+        guard claims[copy.name] != claim else { return }
+        if !claim.trims, copy.isTrimmed {
             monitor.warn(
                 MirrorMonitor.Subject(.topic, copy.name),
                 "the login lacks Delete on the target, which may expire records that the source still has"
             )
         }
         if let source = copy.importSource {
-            do {
-                try await target.settings.setTopic(
-                    copy.name,
-                    [(Self.setting, claim.trims ? source : "target")]
-                )
-            } catch {
-                guard error.kafkaCode == .invalidConfig else { throw error }
-                claim.retryAt = .now + .seconds(60)
-            }
+            try await target.settings.setTopic(
+                copy.name,
+                [(Self.setting, claim.trims ? source : "target")]
+            )
         }
         claims[copy.name] = claim
     }

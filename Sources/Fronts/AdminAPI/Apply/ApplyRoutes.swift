@@ -31,8 +31,8 @@ enum ApplyRoutes {
             }
             let changes = plans.flatMap(\.changes).map(\.change)
             let digest = HashAlgorithm.sha256.digest(of: ByteSlice(Array(try JSON.encode(changes))))
-            var response = ApplyResponse(changes: changes, planId: Cursor.text(of: digest[0..<12]))
-            guard body.planId == nil || body.planId == response.planId else {
+            let planID = Cursor.text(of: digest[0..<12])
+            guard body.planId == nil || body.planId == planID else {
                 throw APIError(
                     .conflict,
                     "the cluster has changed since the plan was made, so nothing was applied"
@@ -42,8 +42,7 @@ enum ApplyRoutes {
             if try Consent(dryRun: body.dryRun, accept: body.accept).approve(&plan) {
                 try await apply(plans, count: changes.count)
             }
-            response.plan = plan
-            return try .json(response)
+            return try .json(ApplyResponse(changes: changes, planId: planID, plan: plan))
         }
     }
 

@@ -166,46 +166,17 @@ struct KeyBrowser: Sendable {
             throw Cursor.invalid
         }
         let request = HistoryRequest(key: key, query: .versions(VersionsQuery(revision: revision)))
-        do {
-            let found = try await client.history.versions(
-                request,
-                limit: limit,
-                pagesMax: Limits.historyReadsMax
-            )
-            let reachesCreation = found.versions.last?.kv?.version == 1
-            return History(
-                items: found.versions.map { KeyView($0) },
-                compacted: !found.hasMore && !reachesCreation && found.oldestRevision > 1,
-                nextCursor: found.hasMore
-                    ? Cursor.text(of: ByteSlice("\(found.nextRevision)")) : nil
-            )
-        } catch let error as ClientError where error.isUnimplemented {
-            return try await historyByRanges(of: key, from: revision, limit: limit)
-        }
-    }
-
-    /// The versions since the key's creation, for a keyspace on a node that has not been upgraded.
-    private func historyByRanges(
-        of key: ByteSlice,
-        from revision: Int64,
-        limit: Int
-    ) async throws -> History {
-        var (history, revision) = (History(), revision)
-        do {
-            while let version = try await read(key, at: revision) {
-                guard history.items.count < limit else {
-                    history.nextCursor = Cursor.text(of: ByteSlice("\(revision)"))
-                    break
-                }
-                history.items.append(KeyView(version))
-                guard version.version > 1 else { break }
-                revision = version.modRevision - 1
-            }
-        } catch {
-            guard APIError(error).code == .compacted else { throw error }
-            history.compacted = true
-        }
-        return history
+        let found = try await client.history.versions(
+            request,
+            limit: limit,
+            pagesMax: Limits.historyReadsMax
+        )
+        let reachesCreation = found.versions.last?.kv?.version == 1
+        return History(
+            items: found.versions.map { KeyView($0) },
+            compacted: !found.hasMore && !reachesCreation && found.oldestRevision > 1,
+            nextCursor: found.hasMore ? Cursor.text(of: ByteSlice("\(found.nextRevision)")) : nil
+        )
     }
 
     func changes(after revision: Int64, prefix: ByteSlice, wait: Duration) async throws -> Changes {

@@ -173,17 +173,17 @@ struct OffsetCursor: Equatable {
     /// Stands for a partition's end, whatever that is when the partition is next available.
     static let end = Int64.max
 
-    /// Precedes the tag, after the positions, where released nodes ignore both.
+    /// Precedes the tag, after the positions.
     private static let tagMarker = end - 1
 
     let positions: [Int64]
 
-    /// 62 bits of the topic's ID and the chosen partition; nil in the cursors of release 0.1, which are rejected.
-    var topicTag: Int64?
+    /// 62 bits of the topic's ID and the chosen partition.
+    let topicTag: Int64
 
     var text: String {
         var writer = ByteWriter()
-        for number in positions + (topicTag.map { [Self.tagMarker, $0] } ?? []) {
+        for number in positions + [Self.tagMarker, topicTag] {
             writer.varint(number == Self.end ? 0 : UInt64(number) + 1)
         }
         return Cursor.text(of: writer.slice)
@@ -200,7 +200,9 @@ extension OffsetCursor {
             }
             positions.append(number == 0 ? Self.end : number - 1)
         }
-        let tag = positions.dropLast().last == Self.tagMarker ? positions.last : nil
-        self.init(positions: positions.dropLast(tag == nil ? 0 : 2), topicTag: tag)
+        guard let tag = positions.popLast(), positions.popLast() == Self.tagMarker else {
+            throw Cursor.invalid
+        }
+        self.init(positions: positions, topicTag: tag)
     }
 }

@@ -127,17 +127,7 @@ final class AccessControl {
     }
 
     private func login(of caller: Caller) -> LoginStatus {
-        var identity = caller.identity
-        // A node of an earlier release forwards only the fingerprint or the expiry.
-        if identity.proof == nil, case .password(let fingerprint) = caller.credential,
-            let tenant = currentTenancy[identity.tenant]
-        {
-            identity.proof = LoginProof(
-                storedUser: tenant.qualify(identity.user ?? ""),
-                fingerprint: fingerprint
-            )
-        }
-        var login = pipeline.status(of: identity, .never)
+        var login = pipeline.status(of: caller.identity, .never)
         login.expiresAt = if case .bearer(let expiry) = caller.credential { expiry } else { .max }
         return login
     }

@@ -56,9 +56,9 @@ extension ErrorMapping {
         "martlet: a system keyspace cannot be reverted; use its service's commands, or restore a backup"
     )
 
-    /// An empty page would make such a client report that there is nothing to revert.
-    static let revertInBatches = GRPCStatus(
-        .failedPrecondition,
-        "martlet: this client would revert keys in several steps; upgrade it"
+    /// An empty page would pass for an answer.
+    static let unknownQuery = GRPCStatus(
+        .invalidArgument,
+        "martlet: the history query is missing or unknown; use a client of the cluster's version"
     )
 }

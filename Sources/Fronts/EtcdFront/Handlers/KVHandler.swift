@@ -193,9 +193,7 @@ final class KVHandler: CallHandler {
 
     private func history(_ call: Call, _ message: ByteSlice) {
         guard let request: HistoryRequest = calls.decode(call, message) else { return }
-        if case .differences = request.query {
-            return calls.fail(call, ErrorMapping.revertInBatches)
-        }
+        guard request.query != nil else { return calls.fail(call, ErrorMapping.unknownQuery) }
         pendingReads.insert(.history(request), for: call.id)
         calls.requestRead(call, of: call.group)
     }

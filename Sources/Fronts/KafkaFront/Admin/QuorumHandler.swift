@@ -18,7 +18,7 @@ struct QuorumHandler: RequestHandler {
         context.peers.call(QuorumQuery(), at: leader) { respond($0?.quorum, to: request, call) }
     }
 
-    /// Replies with the leader's view, or with this node's if the leader is unreachable or too old to answer.
+    /// Replies with the leader's view, or with this node's if the leader does not answer.
     private func respond(
         _ view: DescribeQuorumResponse.Partition?,
         to request: DescribeQuorumRequest,

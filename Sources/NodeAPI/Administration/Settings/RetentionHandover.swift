@@ -4,8 +4,8 @@ internal import MartletModel
 
 /// Decides whether a topic's importer, and not the node, applies its retention.
 ///
-/// Only a mirror knows which records its source still holds. Older mirrors do not trim their copies, nor do
-/// those that lack the permission, so a mirror asks for it with a hidden setting.
+/// Only a mirror knows which records its source still holds. One that lacks the permission cannot trim its
+/// copies, so a mirror asks for it with a hidden setting.
 public enum RetentionHandover {
     /// It has an effect while its value equals `import.source`.
     static let setting = "import.trimmed.by"

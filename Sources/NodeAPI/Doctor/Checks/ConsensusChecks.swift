@@ -120,7 +120,6 @@ extension Checks {
         return notingAbsentMembers(Verdict(isCritical ? .critical : .warning, finding, fix: fix))
     }
 
-    /// Feature levels come from the metadata, so they also cover members that are too old to report.
     var versionSkew: Verdict {
         guard let upgrade = facts.upgrade else { return unknown }
         let fix = "finish the rolling upgrade; see docs/operations/rolling-restart.md#upgrades"

@@ -50,19 +50,8 @@ extension Checks {
 
     /// `ok`, provided that every member that is up has reported its conditions.
     func unlessReported(_ finding: String) -> Verdict {
-        let reporting = (facts.answers ?? []).filter { $0.report != nil }
-        guard !reporting.isEmpty else { return unknown }
-        let older = reporting.filter { $0.report?.conditions == nil }
-        guard !older.isEmpty else { return notingAbsentMembers(.ok(finding)) }
-        // An older node does not ask the others for their conditions.
-        let names =
-            older.first { $0.id == facts.source }?.name
-            ?? older.map(\.name).abridged(to: Format.namedMax)
-        return Verdict(
-            .unknown,
-            "an older version, which cannot tell, runs on \(names)",
-            fix: "finish the rolling upgrade; see docs/operations/upgrade.md"
-        )
+        let hasReports = facts.answers?.contains { $0.report != nil } == true
+        return hasReports ? notingAbsentMembers(.ok(finding)) : unknown
     }
 
     /// Only a client can try the addresses: behind a port mapping, a node cannot reach its own.

@@ -59,7 +59,7 @@ public struct KeyRevert: Sendable {
         let state = try await store.read(scope.request(target.query))
         guard !state.isMirror else { throw RevertError.mirror }
         (toRevision, fromRevision) = (try target.revision(in: state), from ?? state.revision)
-        time = state.dated?.time
+        time = if case .revision = target { nil } else { state.dated?.time }
         request = RevertRequest(
             key: scope.start,
             rangeEnd: scope.end,
@@ -150,9 +150,9 @@ public struct KeyRevert: Sendable {
 }
 
 extension KeyRevert.Target {
-    fileprivate var query: HistoryRequest.Query? {
+    fileprivate var query: HistoryRequest.Query {
         switch self {
-        case .revision: nil
+        case .revision: .time(TimeQuery(milliseconds: 0, isAge: true))
         case .time(let milliseconds): .time(TimeQuery(milliseconds: milliseconds))
         case .age(let milliseconds): .time(TimeQuery(milliseconds: milliseconds, isAge: true))
         }

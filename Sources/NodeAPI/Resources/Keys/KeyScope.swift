@@ -32,7 +32,7 @@ public struct KeyScope: Sendable, CustomStringConvertible {
     }
 
     /// The request for the first page of a query.
-    public func request(_ query: HistoryRequest.Query?, keysOnly: Bool = false) -> HistoryRequest {
+    public func request(_ query: HistoryRequest.Query, keysOnly: Bool = false) -> HistoryRequest {
         HistoryRequest(key: start, rangeEnd: end, keysOnly: keysOnly, query: query)
     }
 

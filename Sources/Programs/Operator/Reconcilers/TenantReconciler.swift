@@ -23,9 +23,7 @@ struct TenantReconciler: Reconciler {
             admin,
             _ in
             let preview = try await admin.apply(request)
-            let approval = Result {
-                if let plan = preview.plan { try tenant.requireApproval(of: plan) }
-            }
+            let approval = Result { try tenant.requireApproval(of: preview.plan) }
             if case .success = approval, !preview.changes.isEmpty {
                 request.confirm(preview)
                 _ = try await admin.apply(request)

@@ -1,7 +1,7 @@
 internal import MartletEtcdWire
 public import MartletKeyspaceModel
 
-// Martlet's calls for operators. A server that predates one rejects it: see `ClientError.isUnimplemented`.
+// Martlet's calls for operators, which etcd rejects: see `ClientError.isUnimplemented`.
 extension KeyspaceAPI {
     /// Reads the health of all groups as the connected node sees it, which needs no quorum.
     ///
@@ -15,7 +15,7 @@ extension KeyspaceAPI {
     ///
     /// - Parameter includePlanned: Whether to list the planned moves instead of only counting them.
     /// - Returns: Exact counts and bounded lists.
-    /// - Throws: `ClientError.refused` if the cluster's feature level has no balancer.
+    /// - Throws: `ClientError.refused` unless the caller administers the cluster.
     public func moves(includePlanned: Bool = false) async throws(ClientError) -> ListMovesResponse {
         try await call(ListMovesRequest(includePlanned: includePlanned))
     }
@@ -23,7 +23,7 @@ extension KeyspaceAPI {
     /// Pauses or resumes automatic rebalancing; moves in progress finish either way.
     ///
     /// - Parameter isEnabled: The new value of the cluster setting `auto.rebalance.enable`.
-    /// - Throws: `ClientError.refused` if the cluster's feature level has no balancer.
+    /// - Throws: `ClientError.refused` unless the caller administers the cluster.
     public func setRebalancing(isEnabled: Bool) async throws(ClientError) {
         try await call(SetRebalancingRequest(isEnabled: isEnabled))
     }

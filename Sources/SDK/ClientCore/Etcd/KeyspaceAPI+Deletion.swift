@@ -15,7 +15,7 @@ extension KeyspaceAPI {
     /// - Parameters:
     ///   - isPaused: Whether to pause.
     ///   - topic: One topic, as `TENANT/TOPIC` for a tenant's. Nil pauses the cluster, or ends every pause.
-    /// - Throws: `ClientError.refused` if there is no such topic, or a node is too old to pause.
+    /// - Throws: `ClientError.refused` if there is no such topic.
     public func setDeletion(isPaused: Bool, topic: String? = nil) async throws(ClientError) {
         let request = SetDeletionRequest(isPaused: isPaused, topic: topic ?? "")
         try await call(request)

@@ -7,7 +7,7 @@ extension KeyspaceSummary {
     /// Nil if it was not reported; a keyspace with any content takes some memory.
     public var knownMemoryBytes: Int64? { memoryBytes > 0 || knownBytes == 0 ? memoryBytes : nil }
 
-    /// Nil if there is no quota, or the server is too old to report it.
+    /// Nil if there is no quota.
     public var knownQuotaBytes: Int64? { quotaBytes > 0 ? quotaBytes : nil }
 
     /// Nil if there may be alarms that the list lacks: a replica without a leader can be out of date.

@@ -33,14 +33,6 @@ extension HistoryRequest: WireMessage, MergingMessage {
                 }
                 try reader.read(&value)
                 query = .deleted(value)
-            case 58:
-                var value = DifferencesQuery.blank
-                if case .differences(let earlier)? = query {
-                    value = earlier
-                    query = nil
-                }
-                try reader.read(&value)
-                query = .differences(value)
             case 66:
                 var value = TimeQuery.blank
                 if case .time(let earlier)? = query {
@@ -65,8 +57,6 @@ extension HistoryRequest: WireMessage, MergingMessage {
             length += WireLength.present(1, value)
         case .deleted(let value)?:
             length += WireLength.present(1, value)
-        case .differences(let value)?:
-            length += WireLength.present(1, value)
         case .time(let value)?:
             length += WireLength.present(1, value)
         case nil: break
@@ -82,7 +72,6 @@ extension HistoryRequest: WireMessage, MergingMessage {
         switch query {
         case .versions(let value)?: writer.present(42, value)
         case .deleted(let value)?: writer.present(50, value)
-        case .differences(let value)?: writer.present(58, value)
         case .time(let value)?: writer.present(66, value)
         case nil: break
         }
@@ -118,24 +107,6 @@ extension VersionsQuery: WireMessage, MergingMessage {
 
 extension DeletedQuery: WireMessage, MergingMessage {
     static var blank: DeletedQuery { DeletedQuery() }
-
-    public init(decoding bytes: ByteSlice) throws(DecodeError) {
-        self = try WireReader.message(in: bytes)
-    }
-
-    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
-        while let tag = try reader.nextTag() {
-            try reader.skip(tag)
-        }
-    }
-
-    public var encodedLength: Int { 0 }
-
-    public func encode(into writer: inout ByteWriter) {}
-}
-
-extension DifferencesQuery: WireMessage, MergingMessage {
-    static var blank: DifferencesQuery { DifferencesQuery() }
 
     public init(decoding bytes: ByteSlice) throws(DecodeError) {
         self = try WireReader.message(in: bytes)

@@ -1001,60 +1001,59 @@ extension ProtoFile {
             imports: ["kv.proto"],
             symbols: """
                 History History.ReadHistory History.Revert HistoryRequest VersionsQuery \
-                DeletedQuery DifferencesQuery TimeQuery HistoryResponse PastVersion \
-                DatedRevision RevertRequest RevertResponse KeySample RevertCommand
+                DeletedQuery TimeQuery HistoryResponse PastVersion DatedRevision \
+                RevertRequest RevertResponse KeySample RevertCommand
                 """,
             content: """
-                \n\u{d}history.proto\u{12}\nmartlet.v1\u{1a}\u{8}kv.proto\"\u{93}\u{2}\n\
+                \n\u{d}history.proto\u{12}\nmartlet.v1\u{1a}\u{8}kv.proto\"\u{de}\u{1}\n\
                 \u{e}HistoryRequest\u{12}\u{b}\n\u{3}key\u{18}\u{1}\u{20}\u{1}(\u{c}\u{12}\
                 \u{11}\n\u{9}range_end\u{18}\u{2}\u{20}\u{1}(\u{c}\u{12}\u{d}\n\u{5}limit\
                 \u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{11}\n\u{9}keys_only\u{18}\u{4}\u{20}\
                 \u{1}(\u{8}\u{12}-\n\u{8}versions\u{18}\u{5}\u{20}\u{1}(\u{b}2\u{19}.martlet\
                 .v1.VersionsQueryH\u{0}\u{12}+\n\u{7}deleted\u{18}\u{6}\u{20}\u{1}(\u{b}2\
-                \u{18}.martlet.v1.DeletedQueryH\u{0}\u{12}3\n\u{b}differences\u{18}\u{7}\
-                \u{20}\u{1}(\u{b}2\u{1c}.martlet.v1.DifferencesQueryH\u{0}\u{12}%\n\u{4}time\
-                \u{18}\u{8}\u{20}\u{1}(\u{b}2\u{15}.martlet.v1.TimeQueryH\u{0}B\u{7}\n\u{5}q\
-                uery\"!\n\u{d}VersionsQuery\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\u{20}\u{1}\
-                (\u{3}\"\u{e}\n\u{c}DeletedQuery\"\u{12}\n\u{10}DifferencesQuery\"1\n\u{9}Ti\
-                meQuery\u{12}\u{14}\n\u{c}milliseconds\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\
-                \u{e}\n\u{6}is_age\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{cd}\u{1}\n\u{f}HistoryRes\
-                ponse\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{17}\n\
-                \u{f}oldest_revision\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12})\n\u{8}versions\u{18}\
-                \u{3}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.PastVersion\u{12}\u{10}\n\u{8}next_\
-                key\u{18}\u{5}\u{20}\u{1}(\u{c}\u{12}\u{15}\n\u{d}next_revision\u{18}\u{6}\
-                \u{20}\u{1}(\u{3}\u{12}(\n\u{5}dated\u{18}\u{7}\u{20}\u{1}(\u{b}2\u{19}.mart\
-                let.v1.DatedRevision\u{12}\u{11}\n\u{9}is_mirror\u{18}\u{8}\u{20}\u{1}(\u{8}\
-                \"i\n\u{b}PastVersion\u{12}\u{1c}\n\u{2}kv\u{18}\u{1}\u{20}\u{1}(\u{b}2\
-                \u{10}.mvccpb.KeyValue\u{12}\u{c}\n\u{4}time\u{18}\u{2}\u{20}\u{1}(\u{3}\
-                \u{12}\u{18}\n\u{10}deleted_revision\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{14}\
-                \n\u{c}deleted_time\u{18}\u{4}\u{20}\u{1}(\u{3}\"H\n\u{d}DatedRevision\u{12}\
-                \u{10}\n\u{8}revision\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{c}\n\u{4}time\
-                \u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{17}\n\u{f}undated_through\u{18}\u{3}\
-                \u{20}\u{1}(\u{3}\"\u{db}\u{1}\n\u{d}RevertRequest\u{12}\u{b}\n\u{3}key\
-                \u{18}\u{1}\u{20}\u{1}(\u{c}\u{12}\u{11}\n\u{9}range_end\u{18}\u{2}\u{20}\
-                \u{1}(\u{c}\u{12}\u{13}\n\u{b}to_revision\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\
-                \u{15}\n\u{d}from_revision\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{12}\n\nis_dry\
-                _run\u{18}\u{5}\u{20}\u{1}(\u{8}\u{12}\u{15}\n\u{d}skips_changed\u{18}\u{6}\
-                \u{20}\u{1}(\u{8}\u{12}\u{1a}\n\u{12}skips_ended_leases\u{18}\u{7}\u{20}\
-                \u{1}(\u{8}\u{12}\u{1a}\n\u{12}drops_ended_leases\u{18}\u{8}\u{20}\u{1}(\
-                \u{8}\u{12}\u{1b}\n\u{13}changes_leased_keys\u{18}\u{9}\u{20}\u{1}(\u{8}\"\
-                \u{c0}\u{2}\n\u{e}RevertResponse\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\u{20}\
-                \u{1}(\u{3}\u{12}\u{12}\n\nis_refused\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}(\n\
-                \u{9}recreated\u{18}\u{3}\u{20}\u{1}(\u{b}2\u{15}.martlet.v1.KeySample\u{12}\
-                *\n\u{b}overwritten\u{18}\u{4}\u{20}\u{1}(\u{b}2\u{15}.martlet.v1.KeySample\
-                \u{12}&\n\u{7}deleted\u{18}\u{5}\u{20}\u{1}(\u{b}2\u{15}.martlet.v1.KeySampl\
-                e\u{12}&\n\u{7}changed\u{18}\u{6}\u{20}\u{1}(\u{b}2\u{15}.martlet.v1.KeySamp\
-                le\u{12}*\n\u{b}lease_ended\u{18}\u{7}\u{20}\u{1}(\u{b}2\u{15}.martlet.v1.Ke\
-                ySample\u{12}\u{14}\n\u{c}leased_count\u{18}\u{8}\u{20}\u{1}(\u{3}\u{12}\
-                \u{c}\n\u{4}cost\u{18}\u{9}\u{20}\u{1}(\u{3}\u{12}\u{12}\n\nfile_bytes\u{18}\
-                \n\u{20}\u{1}(\u{3}\")\n\u{9}KeySample\u{12}\u{d}\n\u{5}count\u{18}\u{1}\
-                \u{20}\u{1}(\u{3}\u{12}\u{d}\n\u{5}first\u{18}\u{2}\u{20}\u{3}(\u{c}\"]\n\
-                \u{d}RevertCommand\u{12}*\n\u{7}request\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{19}.m\
-                artlet.v1.RevertRequest\u{12}\u{c}\n\u{4}cost\u{18}\u{2}\u{20}\u{1}(\u{3}\
-                \u{12}\u{12}\n\nfile_bytes\u{18}\u{3}\u{20}\u{1}(\u{3}2\u{92}\u{1}\n\u{7}His\
-                tory\u{12}F\n\u{b}ReadHistory\u{12}\u{1a}.martlet.v1.HistoryRequest\u{1a}\
-                \u{1b}.martlet.v1.HistoryResponse\u{12}?\n\u{6}Revert\u{12}\u{19}.martlet.v1\
-                .RevertRequest\u{1a}\u{1a}.martlet.v1.RevertResponseb\u{6}proto3
+                \u{18}.martlet.v1.DeletedQueryH\u{0}\u{12}%\n\u{4}time\u{18}\u{8}\u{20}\u{1}\
+                (\u{b}2\u{15}.martlet.v1.TimeQueryH\u{0}B\u{7}\n\u{5}query\"!\n\u{d}Versions\
+                Query\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\u{20}\u{1}(\u{3}\"\u{e}\n\u{c}De\
+                letedQuery\"1\n\u{9}TimeQuery\u{12}\u{14}\n\u{c}milliseconds\u{18}\u{1}\
+                \u{20}\u{1}(\u{3}\u{12}\u{e}\n\u{6}is_age\u{18}\u{2}\u{20}\u{1}(\u{8}\"\
+                \u{cd}\u{1}\n\u{f}HistoryResponse\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\
+                \u{20}\u{1}(\u{3}\u{12}\u{17}\n\u{f}oldest_revision\u{18}\u{2}\u{20}\u{1}(\
+                \u{3}\u{12})\n\u{8}versions\u{18}\u{3}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.Pa\
+                stVersion\u{12}\u{10}\n\u{8}next_key\u{18}\u{5}\u{20}\u{1}(\u{c}\u{12}\u{15}\
+                \n\u{d}next_revision\u{18}\u{6}\u{20}\u{1}(\u{3}\u{12}(\n\u{5}dated\u{18}\
+                \u{7}\u{20}\u{1}(\u{b}2\u{19}.martlet.v1.DatedRevision\u{12}\u{11}\n\u{9}is_\
+                mirror\u{18}\u{8}\u{20}\u{1}(\u{8}\"i\n\u{b}PastVersion\u{12}\u{1c}\n\u{2}kv\
+                \u{18}\u{1}\u{20}\u{1}(\u{b}2\u{10}.mvccpb.KeyValue\u{12}\u{c}\n\u{4}time\
+                \u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{18}\n\u{10}deleted_revision\u{18}\u{3}\
+                \u{20}\u{1}(\u{3}\u{12}\u{14}\n\u{c}deleted_time\u{18}\u{4}\u{20}\u{1}(\u{3}\
+                \"H\n\u{d}DatedRevision\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\u{20}\u{1}(\
+                \u{3}\u{12}\u{c}\n\u{4}time\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{17}\n\u{f}un\
+                dated_through\u{18}\u{3}\u{20}\u{1}(\u{3}\"\u{db}\u{1}\n\u{d}RevertRequest\
+                \u{12}\u{b}\n\u{3}key\u{18}\u{1}\u{20}\u{1}(\u{c}\u{12}\u{11}\n\u{9}range_en\
+                d\u{18}\u{2}\u{20}\u{1}(\u{c}\u{12}\u{13}\n\u{b}to_revision\u{18}\u{3}\u{20}\
+                \u{1}(\u{3}\u{12}\u{15}\n\u{d}from_revision\u{18}\u{4}\u{20}\u{1}(\u{3}\
+                \u{12}\u{12}\n\nis_dry_run\u{18}\u{5}\u{20}\u{1}(\u{8}\u{12}\u{15}\n\u{d}ski\
+                ps_changed\u{18}\u{6}\u{20}\u{1}(\u{8}\u{12}\u{1a}\n\u{12}skips_ended_leases\
+                \u{18}\u{7}\u{20}\u{1}(\u{8}\u{12}\u{1a}\n\u{12}drops_ended_leases\u{18}\
+                \u{8}\u{20}\u{1}(\u{8}\u{12}\u{1b}\n\u{13}changes_leased_keys\u{18}\u{9}\
+                \u{20}\u{1}(\u{8}\"\u{c0}\u{2}\n\u{e}RevertResponse\u{12}\u{10}\n\u{8}revisi\
+                on\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{12}\n\nis_refused\u{18}\u{2}\u{20}\
+                \u{1}(\u{8}\u{12}(\n\u{9}recreated\u{18}\u{3}\u{20}\u{1}(\u{b}2\u{15}.martle\
+                t.v1.KeySample\u{12}*\n\u{b}overwritten\u{18}\u{4}\u{20}\u{1}(\u{b}2\u{15}.m\
+                artlet.v1.KeySample\u{12}&\n\u{7}deleted\u{18}\u{5}\u{20}\u{1}(\u{b}2\u{15}.\
+                martlet.v1.KeySample\u{12}&\n\u{7}changed\u{18}\u{6}\u{20}\u{1}(\u{b}2\u{15}\
+                .martlet.v1.KeySample\u{12}*\n\u{b}lease_ended\u{18}\u{7}\u{20}\u{1}(\u{b}2\
+                \u{15}.martlet.v1.KeySample\u{12}\u{14}\n\u{c}leased_count\u{18}\u{8}\u{20}\
+                \u{1}(\u{3}\u{12}\u{c}\n\u{4}cost\u{18}\u{9}\u{20}\u{1}(\u{3}\u{12}\u{12}\n\
+                \nfile_bytes\u{18}\n\u{20}\u{1}(\u{3}\")\n\u{9}KeySample\u{12}\u{d}\n\u{5}co\
+                unt\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{d}\n\u{5}first\u{18}\u{2}\u{20}\u{3}\
+                (\u{c}\"]\n\u{d}RevertCommand\u{12}*\n\u{7}request\u{18}\u{1}\u{20}\u{1}(\
+                \u{b}2\u{19}.martlet.v1.RevertRequest\u{12}\u{c}\n\u{4}cost\u{18}\u{2}\u{20}\
+                \u{1}(\u{3}\u{12}\u{12}\n\nfile_bytes\u{18}\u{3}\u{20}\u{1}(\u{3}2\u{92}\
+                \u{1}\n\u{7}History\u{12}F\n\u{b}ReadHistory\u{12}\u{1a}.martlet.v1.HistoryR\
+                equest\u{1a}\u{1b}.martlet.v1.HistoryResponse\u{12}?\n\u{6}Revert\u{12}\
+                \u{19}.martlet.v1.RevertRequest\u{1a}\u{1a}.martlet.v1.RevertResponseb\u{6}p\
+                roto3
                 """
         ),
     ]
