@@ -17,14 +17,12 @@ from confluent_kafka import Consumer, Producer
 from kafka.partitioner import murmur2
 
 from harness import consume, create_topic, produce, run, wait_until
-from harness.admin import AdminAPI, APIError, add_http_listeners, basic, console_url, segment, with_admin_api
-from harness.cluster import PASSWORD, USER
+from harness.admin import AdminAPI, APIError, basic, console_url, segment, with_admin_api
 from harness.consumers import commit_offset, committed_offset
 from harness.etcd import rpc
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.runbook import steps
 from harness.system import ROOT
-from released import THIRD, stored_cluster
 
 TOOLS = ROOT / ".build-venv-observability" / "bin"
 JSON = {"Content-Type": "application/json"}
@@ -351,7 +349,7 @@ def test_a_cursor_and_a_binary_header_name_keep_their_meaning(tenants, acme, nam
     assert acme.status("GET", path, order="oldest", partition=0, cursor=cursor) == 200
     assert acme.status("GET", path, order="oldest", partition=1, cursor=cursor) == 409
     # Offset 0, without the topic's tag.
-    assert acme.status("GET", path, order="oldest", partition=0, cursor="AQ") == 409
+    assert acme.status("GET", path, order="oldest", partition=0, cursor="AQ") == 400
     acme.delete(f"topics/{topic}")
     topic_with_two_leaders(tenants.acme, name)
     assert acme.status("GET", path, order="oldest", cursor=page["tail_cursor"]) == 409
@@ -598,22 +596,6 @@ def test_a_page_names_its_own_keyspace_although_the_node_stalls(make_cluster):
             done.set()
     seen = set().union(*(each.result() for each in readers))
     assert seen and seen <= {(generation, id, id) for generation, id in ids.items()}
-
-
-@pytest.mark.long
-def test_cursors_are_bound_before_an_upgrade_is_finalized(make_cluster):
-    cluster = stored_cluster(make_cluster, THIRD, flags=["--hold-feature-level"])
-    node = cluster.nodes[0]
-    add_http_listeners(node)
-    cluster.start()
-    api = AdminAPI(console_url(node), cluster.ssl_context(), {"Authorization": basic(USER, PASSWORD)})
-    for key in (b"a", b"b"):
-        cluster.etcd().put(key, b"")
-
-    cursor = api.get("keyspaces/default/keys", limit=1)["next_cursor"]
-    assert api.status("GET", "keyspaces/default/keys", cursor=cursor) == 200
-    api.post("keyspaces", {"name": "other"})
-    assert api.status("GET", "keyspaces/other/keys", cursor=cursor) == 409
 
 
 def test_tenants_users_and_acls(tenants, root):

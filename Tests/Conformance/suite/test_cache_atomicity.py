@@ -9,7 +9,6 @@ import redis
 
 from harness import MARTLET, wait_until
 from harness.cache import UNAVAILABLE, RawConnection, add_listeners, set_each
-from released import FEATURE_LEVELS, LAST
 from test_cache_backed import back, caches, settle, start
 
 UNKNOWN = b"may or may not have been executed"
@@ -204,9 +203,6 @@ def test_a_command_that_reaches_only_some_owners_has_an_unknown_outcome(make_clu
 
 
 @pytest.mark.released
-@pytest.mark.skipif(
-    FEATURE_LEVELS[os.environ.get("RELEASED_COMMIT", LAST)] < 13, reason="needs a release with locks"
-)
 def test_units_on_backed_keys_in_a_rolling_upgrade(make_cluster):
     cluster = make_cluster(
         3, start=False, binary=os.environ["RELEASED_MARTLET"], flags=["--admin-api", "anonymous"]

@@ -12,7 +12,6 @@ from harness import MARTLET, wait_until
 from harness.admin import AdminAPI
 from harness.cache import UNAVAILABLE, VALKEY_SERVER, RawConnection, add_listeners, connect, valkey
 from harness.cache_commands import clear, comparable, random_commands
-from released import FEATURE_LEVELS, LAST
 
 FORWARDED = "martlet_cache_forwarded_operations_total"
 SIZES = [300, pytest.param(30_000, marks=pytest.mark.long)]
@@ -279,9 +278,6 @@ def test_a_stopped_script_leaves_a_large_key_as_it_was(addresses, cache):
 
 
 @pytest.mark.released
-@pytest.mark.skipif(
-    FEATURE_LEVELS[os.environ.get("RELEASED_COMMIT", LAST)] < 13, reason="needs a release with scripts"
-)
 def test_scripts_in_a_rolling_upgrade(make_cluster):
     cluster = make_cluster(3, start=False, binary=os.environ["RELEASED_MARTLET"])
     for node in cluster.nodes:

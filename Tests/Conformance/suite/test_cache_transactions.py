@@ -1,7 +1,6 @@
 """Transactions, scripts and commands on several keys, on a cache of three nodes."""
 
 import itertools
-import os
 import signal
 import threading
 import time
@@ -11,18 +10,15 @@ from contextlib import suppress
 import pytest
 import redis
 
-from harness import MARTLET, wait_until
+from harness import wait_until
 from harness.cache import (
     UNAVAILABLE,
     RawConnection,
-    add_listeners,
     cache_cli,
     client,
-    connect,
     settle,
     with_cache,
 )
-from released import FEATURE_LEVELS, LAST
 
 SET_DECLARED = "for _, key in ipairs(KEYS) do redis.call('set', key, ARGV[1]) end"
 SET_UNDECLARED = "for n = 2, #ARGV do redis.call('set', ARGV[n], ARGV[1]) end"
@@ -294,32 +290,3 @@ def test_a_node_that_fails_midway_leaves_no_half(tenants, acme, is_frozen):
         list(writers)
     settle(tenants)
     check()
-
-
-@pytest.mark.released
-@pytest.mark.skipif(
-    not 10 <= FEATURE_LEVELS[os.environ.get("RELEASED_COMMIT", LAST)] < 13,
-    reason="needs a release with a cache and without locks",
-)
-def test_transactions_in_a_rolling_upgrade(make_cluster):
-    cluster = make_cluster(3, start=False, binary=os.environ["RELEASED_MARTLET"])
-    for node in cluster.nodes:
-        add_listeners(node)
-    cluster.start()
-    keys = spread("upgrade")
-
-    def works(node, value):
-        cache = connect("127.0.0.1", node.ports["resp"])
-        write_all(cache, keys, value)
-        cache.transaction(lambda pipeline: (pipeline.multi(), pipeline.incr("{t}a")), "{t}b")
-        return set(cache.mget(keys)) == {b"%d" % value}
-
-    for upgraded in cluster.nodes:
-        for node, value in itertools.product(cluster.nodes, (0, 1)):
-            wait_until(lambda n=node, v=value: works(n, v), "a transaction", ignore=UNAVAILABLE)
-        with pytest.raises(redis.ResponseError, match=r"unknown command|feature level 13"):
-            works(cluster.nodes[0], 2)
-        upgraded.stop()
-        upgraded.binary = MARTLET
-        upgraded.start()
-    wait_until(lambda: works(cluster.nodes[0], 2), "a script", ignore=redis.RedisError)

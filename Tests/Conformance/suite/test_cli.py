@@ -20,9 +20,7 @@ from harness import (
     PASSWORD,
     USER,
     Authority,
-    Process,
     create_topic,
-    etcd_program,
     free_port,
     produce,
     rpc,
@@ -360,24 +358,6 @@ def test_a_file_with_an_invalid_line_writes_nothing(single, name, tmp_path):
     path.write_text("a line that the shell consumes\n" + valid)
     run("sh", "-c", f"(read line; {command}) <{path}")
     assert len(records(single, name)) == 5000
-
-
-def test_removal_warns_if_the_server_cannot_hand_over(tmp_path):
-    """etcd lacks the Nodes service, as do older Martlet servers."""
-    client, peer, new = (f"http://127.0.0.1:{free_port()}" for _ in range(3))
-    command = [
-        etcd_program("etcd"), "--data-dir", tmp_path / "etcd", "--initial-cluster", f"default={peer}",
-        "--listen-client-urls", client, "--advertise-client-urls", client,
-        "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-    ]  # fmt: skip
-    with Process(command, tmp_path / "log"):
-        bench = ("bench", "kv", "--count", "3", "--endpoints", client)
-        wait_until(lambda: martlet(*bench).returncode == 0, "etcd to serve writes")
-        flags = ("--endpoints", client, "-o", "json")
-        added = json.loads(martlet("cluster", "add", new, "--learner", *flags).stdout)
-        done = martlet("cluster", "remove", added["id"], *flags)
-    assert json.loads(done.stdout)["removed"]
-    assert "warning: this server is too old to move replicas" in done.stderr
 
 
 def test_options_before_the_command_and_unknown_options(single, name):

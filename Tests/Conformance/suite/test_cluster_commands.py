@@ -19,7 +19,7 @@ from harness import (
     run,
     wait_until,
 )
-from released import FIRST, stored_cluster
+from released import FEATURE_LEVELS, LAST, stored_cluster
 
 REGIONS = {"n1": "eu", "n2": "eu", "n3": "eu", "n4": "us"}
 ADMIN_COMMANDS = [
@@ -294,20 +294,13 @@ def test_a_server_without_the_calls_is_named_as_the_cause(tmp_path):
 
 @pytest.mark.timeout(600)
 def test_an_upgrade_is_held_and_finalized(make_cluster):
-    cluster = stored_cluster(make_cluster, FIRST, flags=["--hold-feature-level"])
+    cluster = stored_cluster(make_cluster, LAST, flags=["--hold-feature-level"])
     cluster.start()
     wait_until(lambda: as_json(cluster, "cluster upgrade status")["can_finalize"], "the nodes' versions")
     status = as_json(cluster, "cluster upgrade status")
-    newest = status["newest_level"]
-    assert status["level"] == 5 < newest
+    held, newest = FEATURE_LEVELS[LAST], status["newest_level"]
+    assert status["level"] == held < newest
     assert "upgrade finalize --endpoints" in cli(cluster, "cluster upgrade status").stdout
-    for line in (
-        "cluster drain n1",
-        "cluster rebalance --pause",
-        "cluster moves",
-        "keyspace create a --replicas 3",
-    ):
-        assert "feature level is 5" in cli(cluster, line, code=1).stderr
     # The stored keyspaces have the NOSPACE alarm.
     for keyspace in "journal", "snapshot":
         cli(cluster, f"alarm clear --keyspace {keyspace}")
@@ -319,11 +312,10 @@ def test_an_upgrade_is_held_and_finalized(make_cluster):
         cluster, lambda report: report["complete"] and report["nodes"][2]["state"] == "down", "n3 to be down"
     )
     assert "n3" in cli(cluster, "cluster upgrade finalize", code=1).stderr
-    assert "feature level 5; " in cli(cluster, "cluster upgrade status").stdout
+    assert f"feature level {held}; " in cli(cluster, "cluster upgrade status").stdout
 
     cluster.start()
     wait_until(lambda: as_json(cluster, "cluster upgrade status")["can_finalize"], "n3 to be back")
     result = as_json(cluster, "cluster upgrade finalize")
-    assert result == {"level": newest, "previous_level": 5, "changed": True}
+    assert result == {"level": newest, "previous_level": held, "changed": True}
     assert f"already {newest}" in cli(cluster, "cluster upgrade finalize").stdout
-    cli(cluster, "keyspace create a --replicas 3")

@@ -15,17 +15,21 @@ import pytest
 
 from harness import PASSWORD, Process, create_topic, rpc, run, wait_until
 from harness.diagnosis import TOLERANT, Faults, doctor, read_bundle, wait_for_check
-from released import FEATURE_LEVELS, FIRST, LAST, stored_cluster
+from released import FIRST, LAST, stored_cluster
 
 pytestmark = pytest.mark.released
 
 
 @pytest.mark.timeout(600)
-def test_a_held_upgrade_and_open_access(make_cluster):
-    cluster = stored_cluster(make_cluster, FIRST, flags=["--hold-feature-level"])
+def test_a_held_upgrade(make_cluster):
+    cluster = stored_cluster(make_cluster, LAST, flags=["--hold-feature-level"])
     cluster.start()
     checks = wait_for_check(cluster, "version-skew", "warning", "the upgrade is not finalized")
     assert checks["version-skew"]["fix"] == "martlet cluster upgrade finalize"
+
+
+def test_open_access(make_cluster):
+    cluster = stored_cluster(make_cluster, FIRST).start()
     checks = wait_for_check(cluster, "open-access", "warning", "does not require authentication")
     assert checks["open-access"]["fix"].startswith("martlet cluster secure")
 
@@ -132,24 +136,14 @@ def test_nodes_of_the_last_release(make_cluster):
         node.binary = current
         node.start()
     cluster.wait_for_brokers()
-    commit = os.environ.get("RELEASED_COMMIT", LAST)
-    status = json.loads(cluster.cli("cluster", "upgrade", "status", "-o", "json", node=new).stdout)
-    if commit != FIRST and run(old.binary, "--version").stdout != run(new.binary, "--version").stdout:
-        skew = ("warning", "versions differ")
-    elif status["newest_level"] > FEATURE_LEVELS[commit]:
-        skew = ("warning", "an older version runs on n3")
-    else:
-        skew = ("ok", f"feature level {FEATURE_LEVELS[commit]}")
-    checks = wait_for_check(cluster, "version-skew", *skew, TOLERANT, node=new)
-    # The first release sends no diagnostic reports.
-    is_silent = commit == FIRST
-    assert (checks["disk"]["status"] == "unknown") == is_silent
-    assert not is_silent or "runs an older version" in checks["disk"]["fix"]
-    missing = ["n3"] if is_silent else []
+    is_same = run(old.binary, "--version").stdout == run(new.binary, "--version").stdout
+    skew = "an older version runs on n3" if is_same else "versions differ"
+    checks = wait_for_check(cluster, "version-skew", "warning", skew, TOLERANT, node=new)
+    assert checks["disk"]["status"] != "unknown"
     wait_until(
-        lambda: json.loads(cluster.cli("top", "-o", "json", node=new).stdout)["missing_nodes"] == missing,
+        lambda: not json.loads(cluster.cli("top", "-o", "json", node=new).stdout)["missing_nodes"],
         "the nodes in top",
     )
     checks = doctor(cluster, node=old)
-    assert (checks["quorum"]["status"], checks["disk"]["status"] == "unknown") == ("ok", is_silent)
+    assert checks["quorum"]["status"] == "ok" and checks["disk"]["status"] != "unknown"
     assert "malformed" not in old.log

@@ -16,7 +16,7 @@ from harness import MARTLET, PASSWORD, SUITE, USER, cache, rpc, run, wait_until
 from harness.mistakes import MISTAKES, OUTAGES, WRONG_SETTINGS, Mistakes, Operation
 from harness.tenants import Account
 from irreversible import CASES, LOCAL, Case
-from released import THIRD, stored_cluster
+from released import LAST, stored_cluster
 
 SEED = os.environ.get("MISTAKES_SEED", "0")
 WITHOUT_EFFECT = (*WRONG_SETTINGS, "piped", "dry-run")
@@ -99,7 +99,7 @@ def test_a_mistake_loses_nothing(sweep, mistake, command):
 @pytest.mark.parametrize("last", ["killed", "node-down"])
 def test_finalizing_an_upgrade(make_cluster, last):
     """The stored members' addresses bypass the proxies, so no node can be cut off."""
-    cluster = stored_cluster(make_cluster, THIRD, flags=["--hold-feature-level"])
+    cluster = stored_cluster(make_cluster, LAST, flags=["--hold-feature-level"])
     membership = cluster.nodes[0].membership
 
     def start(cluster):

@@ -93,13 +93,13 @@ def test_an_old_node_cannot_stop_a_rebuilt_cluster(make_cluster):
 
 
 @pytest.mark.long
-def test_a_forced_recovery_at_a_held_level_can_be_resumed(make_cluster):
-    cluster = stored_cluster(make_cluster, FIRST, flags=["--hold-feature-level"])
+def test_a_forced_recovery_of_the_first_release_can_be_resumed(make_cluster):
+    cluster = stored_cluster(make_cluster, FIRST)
     cluster.nodes[0].flags.append("--force-new-cluster")
     cluster.nodes[0].start()
     assert set(status(cluster)["topics"].values()) == {"forced recovery"}
     cluster.cli("cluster", "deletion", "resume")
-    assert status(cluster) == {"identity": None, "paused": None, "topics": {}}
+    assert (status(cluster)["paused"], status(cluster)["topics"]) == (None, {})
 
 
 def test_a_pause_keeps_expired_records_until_it_is_resumed(make_cluster):

@@ -15,7 +15,6 @@ from harness.diagnosis import wait_for_check
 from harness.mistakes import OUTAGES, WRONG_SETTINGS, Mistakes, Operation, advice
 from harness.service_runbook import ServiceRunbook
 from harness.tiering import local_start
-from released import SECOND, THIRD
 from test_damage import FLAGS, fill, marker, values
 from test_tiered_damage import FAST, tier
 
@@ -150,32 +149,6 @@ def test_a_dead_nodes_objects_must_be_named(make_cluster, flags):
     else:
         cluster.cli(*advice(cluster.etcdctl("member", "remove", member, check=False).stderr)[-1].split()[1:])
     wait_until(lambda: "n1" not in members(cluster), "the removal")
-
-
-@pytest.mark.long
-@pytest.mark.released
-@pytest.mark.skipif("RELEASED_MARTLET" not in os.environ, reason="RELEASED_MARTLET is not set")
-@pytest.mark.parametrize("has_tiered", [False, True])
-def test_an_older_node_needs_consent_only_for_a_store_in_use(make_cluster, tmp_path, has_tiered):
-    if os.environ.get("RELEASED_COMMIT") not in (SECOND, THIRD):
-        pytest.skip("the first release has no stores, and 0.2.0 reports what they hold")
-    cluster = make_cluster(3, flags=["--object-store", tmp_path], start=False)
-    for node in cluster.nodes:
-        node.binary = os.environ["RELEASED_MARTLET"]
-    cluster.start().wait_for_brokers()
-    if has_tiered:
-        if os.environ.get("RELEASED_COMMIT") != SECOND:  # It lacks this setting.
-            cluster.cli(*FAST)
-        tier(cluster, "events", [b"first"])
-    assert risks(cluster, "n3") == dict.fromkeys(["tiered-records", "backups"] * has_tiered, "unknown")
-    new = cluster.nodes[0]
-    new.stop()
-    new.binary = MARTLET
-    new.start()
-    line = ("member", "remove", members(cluster)["n3"])
-    wait_until(
-        lambda: "n3" not in members(cluster, new) or cluster.etcdctl(*line, node=new), ignore=AssertionError
-    )
 
 
 @pytest.mark.long

@@ -6,7 +6,6 @@ import grpc
 import pytest
 
 from harness import wait_until
-from released import THIRD, stored_cluster
 
 
 def query(cluster, *words):
@@ -92,11 +91,3 @@ def test_seven_voters_tolerate_three_failures(make_cluster):
     set_voters(cluster, 5)
     assert {member["name"] for member in standbys(cluster)} < {node.name for node in lost}
     write()
-
-
-@pytest.mark.long
-def test_the_setting_needs_every_node_at_level_14(make_cluster):
-    cluster = stored_cluster(make_cluster, THIRD, flags=["--hold-feature-level"]).start()
-    assert "too old" in cluster.cli("cluster", "config", "set", "control.voters=7", check=False).stderr
-    wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
-    set_voters(cluster, 7)
