@@ -1,4 +1,4 @@
-# `make help` lists the targets. Tools/build has the compiler flags.
+# `make help` lists the targets. Package.swift has the compiler flags.
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
@@ -9,10 +9,8 @@ PYTHON := $(VENV)/bin/python
 PYTEST := $(PYTHON) -m pytest Tests/Conformance/suite
 FORMATTED := Package.swift Examples Sources Tests Tools
 
-# The build that conformance, simulate, robustness and upgrade run: test or release.
-BUILD ?= test
-PROGRAMS := .build-$(BUILD)/release
-UNDER_TEST := MARTLET='$(CURDIR)/.build-$(BUILD)/bin/martlet'
+PROGRAMS := .build-release/release
+UNDER_TEST := MARTLET='$(CURDIR)/bin/martlet'
 
 # The release that `make upgrade` starts from. It is built once, unless RELEASED_MARTLET names its binary.
 export RELEASED_COMMIT ?= 8a5c8530
@@ -35,26 +33,22 @@ docker-image = docker build $(2) --tag $(REGISTRY)/$(1):$(IMAGE_TAG) . \
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-run: development-binary ## build, then start one node on loopback (etcd on 2379, Kafka on 9092, console on 8080); ARGS adds flags
+run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 9092, console on 8080); ARGS adds flags
 	bin/martlet start --dev $(ARGS)
 
 test: ## build and run the Swift tests; MODULE=Journal for one module, FILTER=regex for some tests
-	@$(if $(MODULE),,$(call estimate,.build-test/release/Simulator,about 10 minutes after 'make run' and 25 without it))
-	MARTLET_MODULES='$(MODULE)' Tools/build test $(if $(MODULE),--product martletPackageTests,--build-tests)
-	@Tools/unit-tests .build-test/release '$(FILTER)'
+	@$(if $(MODULE),,$(call estimate,$(PROGRAMS)/Simulator,about 10 minutes after 'make run' and 25 without it))
+	MARTLET_MODULES='$(MODULE)' Tools/build release $(if $(MODULE),--product martletPackageTests,--build-tests)
+	@Tools/unit-tests $(PROGRAMS) '$(FILTER)'
 
-build: ## build the release binary, bin/martlet
-	@$(call estimate,.build-release/release/Martlet,about 25 minutes)
+build: ## build bin/martlet
+	@$(call estimate,$(PROGRAMS)/Martlet,about 15 minutes)
 	Tools/build release --product Martlet
-	@Tools/strip-binary .build-release/release/Martlet bin/martlet
-	@rm -f bin/.development
-	@ls -l bin/martlet
+	@Tools/strip-binary $(PROGRAMS)/Martlet bin/martlet
 
 # Under sudo, or in another user's checkout, a build would leave files that the owner cannot replace.
 install: $(if $(SUDO_USER),,$(shell test -O Makefile && echo build)) ## install into PREFIX=/usr/local; run `make build` first if you use sudo
 	@tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && Packaging/stage "$$tree" && sh "$$tree/install"
-	@[ ! -e bin/.development ] || echo "warning: this installed the development build of 'make run'." \
-		"For production, run 'make build' and install again." >&2
 
 uninstall: ## remove what `make install` installed, except the configuration
 	@Packaging/install --uninstall
@@ -67,16 +61,16 @@ image: ## build the container image with docker: REGISTRY, IMAGE_TAG; PUSH=1 pus
 
 operator: ## build the Kubernetes operator, bin/martlet-operator
 	Tools/build release --product Operator
-	@Tools/strip-binary .build-release/release/Operator bin/martlet-operator
+	@Tools/strip-binary $(PROGRAMS)/Operator bin/martlet-operator
 
 operator-image: ## build the operator's container image, like `make image`
 	$(call docker-image,martlet-operator,--file Packaging/operator.Dockerfile)
 
 provider: ## build the Terraform provider as dist/*.zip, and into the filesystem mirror dist/terraform
 	Tools/build release --product TerraformProvider
-	@Tools/check-binary .build-release/release/TerraformProvider
+	@Tools/check-binary $(PROGRAMS)/TerraformProvider
 	@Packaging/notices >.build-release/THIRD-PARTY-NOTICES
-	@Packaging/provider .build-release/release/TerraformProvider dist/terraform .build-release/THIRD-PARTY-NOTICES
+	@Packaging/provider $(PROGRAMS)/TerraformProvider dist/terraform .build-release/THIRD-PARTY-NOTICES
 	@cp dist/terraform/terraform.local/martlet/martlet/*.zip dist/
 
 publish: ## publish the images, the charts and dist/ as a release; the release workflow runs this
@@ -91,7 +85,7 @@ lint: lint-files test-tools ## check formatting, generated code, the mutants' pa
 
 lint-files: setup
 	for name in GenerateEtcdWire GenerateKafkaWire; do \
-		Tools/build test --product $$name && .build-test/release/$$name --check || exit; done
+		Tools/build release --product $$name && $(PROGRAMS)/$$name --check || exit; done
 	swift format lint --strict --parallel --recursive $(FORMATTED)
 	Tools/mutants check
 	Tools/lint $(VENV)
@@ -99,8 +93,8 @@ lint-files: setup
 test-tools: setup
 	$(PYTHON) -m pytest -q -p no:cacheprovider --timeout 120 Tests/Tools
 
-docs: setup server-under-test ## rewrite the manual's generated tables
-	Tools/build $(BUILD) --product TerraformProvider
+docs: setup build ## rewrite the manual's generated tables
+	Tools/build release --product TerraformProvider
 	DOCS_REWRITE=1 MARTLET_PROVIDER='$(CURDIR)/$(PROGRAMS)/TerraformProvider' $(UNDER_TEST) $(PYTEST) \
 		-q -k 'the_tables_are_current or the_reference_is_the_providers_schema'
 
@@ -108,32 +102,32 @@ format: ## format every Swift file in place
 	swift format --in-place --parallel --recursive $(FORMATTED)
 
 # The tests spend two thirds of their time waiting for elections and timeouts, so several fit on each core.
-conformance: setup server-under-test ## third-party clients against real nodes: PART=scripts or suite, MARK=faults, FILTER=backup
+conformance: setup build ## third-party clients against real nodes: PART=scripts or suite, MARK=faults, FILTER=backup
 	$(if $(filter-out suite $(if $(MARK)$(FILTER),,scripts),$(PART)),$(error PART is suite, or scripts without MARK and FILTER))
 ifeq ($(filter-out scripts,$(PART))$(MARK)$(FILTER),)
 	$(UNDER_TEST) $(PYTHON) Tests/Conformance/run.py --jobs $(or $(JOBS),4) --operations $(if $(FULL_TESTS),3000,500 --short)
 endif
 ifneq ($(PART),scripts)
-	Tools/build test --build-tests
+	Tools/build release --build-tests
 	$(UNDER_TEST) $(PYTEST) -n $(or $(JOBS),3) --dist $(or $(DIST),loadfile) --durations 10 \
 		-m '$(MARK)' -k '$(FILTER)'
 endif
 
 simulate: ## whole clusters under faults: MODE=streams or all, SEEDS=3000 FROM=1, or SEED=42
-	Tools/build $(BUILD) --product Simulator
+	Tools/build release --product Simulator
 	Tools/simulate $(PROGRAMS)/Simulator $(or $(MODE),keys) $(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(or $(FROM),1) --seeds $(or $(SEEDS),3000) --twice $(or $(TWICE),10))
 
 coverage: ## the share of the node's lines that the simulator executes: SEEDS=5 of each mode
 	Tools/coverage --seeds $(or $(SEEDS),5)
 
-robustness: setup server-under-test ## real nodes under faults, as root: SHORT=1 CELLS=kill,freeze:watch SECONDS=60
-	Tools/build $(BUILD) --product HistoryCheck
+robustness: setup build ## real nodes under faults, as root: SHORT=1 CELLS=kill,freeze:watch SECONDS=60
+	Tools/build release --product HistoryCheck
 	$(UNDER_TEST) $(PYTHON) Tests/Robustness/run.py --checker $(PROGRAMS)/HistoryCheck --cells '$(CELLS)' \
 		--seconds $(or $(SECONDS),$(if $(SHORT),6,20)) --seed $(or $(SEED),1) --rounds $(or $(ROUNDS),1) \
 		$(if $(REWRITE),--rewrite)
 
-upgrade: setup server-under-test $(RELEASED_MARTLET) ## a rolling upgrade under load, from RELEASED_COMMIT
+upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade under load, from RELEASED_COMMIT
 	$(UNDER_TEST) RELEASED_MARTLET='$(abspath $(RELEASED_MARTLET))' $(PYTEST) -m released -k '$(FILTER)'
 
 mutants: ## plant each known bug, and check that the simulator finds it; MODE=models for the model-based tests
@@ -170,18 +164,8 @@ verify: $(if $(STATUS),,setup) ## the long checks that are stale; STATUS=1 only 
 clean: ## remove what was built (not what was installed by apt)
 	rm -rf .build .build-* bin dist
 
-development-binary:
-	@$(call estimate,.build-test/release/Martlet,about 15 minutes)
-	Tools/build test --product Martlet
-	@Tools/strip-binary .build-test/release/Martlet bin/martlet
-	@touch bin/.development
-
 benchmark-names:
 	@Tools/bench --check $(WHAT)
-
-server-under-test:
-	Tools/build $(BUILD) --product Martlet
-	@Tools/strip-binary $(PROGRAMS)/Martlet .build-$(BUILD)/bin/martlet
 
 .build-released/%/bin/martlet:
 	mkdir -p .build-released/$*

@@ -62,13 +62,26 @@ enum ExternalProduct: String {
 /// A package on GitHub.
 struct ExternalPackage {
     let repository: String
-    let versions: Range<Version>
+
+    /// Our own builds use exactly this version. Users of the SDK may take any later, compatible one.
+    let version: Version
     let products: [ExternalProduct]
 
     /// Empty where the default traits link full Foundation.
-    var traits: Set<Package.Dependency.Trait> = [.defaults]
+    let traits: Set<Package.Dependency.Trait>
+
+    init(
+        _ repository: String,
+        _ version: Version,
+        _ products: [ExternalProduct] = [],
+        traits: Set<Package.Dependency.Trait> = [.defaults]
+    ) {
+        (self.repository, self.version) = (repository, version)
+        (self.products, self.traits) = (products, traits)
+    }
 
     var name: String { String(repository.drop { $0 != "/" }.dropFirst().prefix { $0 != "." }) }
+    var url: String { "https://github.com/\(repository)" }
 }
 
 /// A C library, with its names in pkg-config, Debian and Homebrew; Tools/libraries reads these rows.
@@ -101,85 +114,41 @@ struct Tests {
 
 let packages: [ExternalPackage] = [
     // The CLI reads its experimental JSON help, which a minor release may change.
-    ExternalPackage(
-        repository: "apple/swift-argument-parser",
-        versions: "1.8.2"..<"1.9.0",
-        products: [.argumentParser]
-    ),
-    ExternalPackage(
-        repository: "apple/swift-asn1.git",
-        versions: "1.3.0"..<"2.0.0",
-        products: [.swiftASN1]
-    ),
-    ExternalPackage(
-        repository: "apple/swift-certificates",
-        versions: "1.21.1"..<"2.0.0",
-        products: [.x509]
-    ),
-    ExternalPackage(
-        repository: "apple/swift-collections",
-        versions: "1.6.0"..<"2.0.0",
-        products: [.dequeModule, .heapModule]
-    ),
-    ExternalPackage(
-        repository: "apple/swift-crypto",
-        versions: "4.5.2"..<"5.0.0",
-        products: [.crypto, .cryptoExtras]
-    ),
-    ExternalPackage(
-        repository: "apple/swift-distributed-tracing.git",
-        versions: "1.7.3"..<"2.0.0",
-        products: [.inMemoryTracing, .tracing]
-    ),
-    ExternalPackage(
-        repository: "apple/swift-http-types",
-        versions: "1.8.0"..<"2.0.0",
-        products: [.httpTypes],
+    .init("apple/swift-argument-parser", "1.8.2", [.argumentParser]),
+    .init("apple/swift-asn1.git", "1.7.4", [.swiftASN1]),
+    .init("apple/swift-certificates", "1.21.1", [.x509]),
+    .init("apple/swift-collections", "1.6.0", [.dequeModule, .heapModule]),
+    .init("apple/swift-crypto", "4.5.2", [.crypto, .cryptoExtras]),
+    .init("apple/swift-distributed-tracing.git", "1.7.3", [.inMemoryTracing, .tracing]),
+    .init("apple/swift-http-types", "1.8.0", [.httpTypes], traits: []),
+    .init("apple/swift-log", "1.16.2", [.logging]),
+    .init("apple/swift-metrics.git", "2.13.0", [.coreMetrics]),
+    .init("apple/swift-nio", "2.101.2", [.nioCore, .nioEmbedded, .nioHTTP1, .nioPosix]),
+    .init("apple/swift-nio-http2", "1.46.0", [.nioHPACK, .nioHTTP2]),
+    .init("apple/swift-nio-ssl", "2.37.6", [.nioSSL]),
+    .init(
+        "hummingbird-project/hummingbird",
+        "2.28.1",
+        [.hummingbird, .hummingbirdCore],
         traits: []
     ),
-    ExternalPackage(
-        repository: "apple/swift-log",
-        versions: "1.16.2"..<"2.0.0",
-        products: [.logging]
-    ),
-    ExternalPackage(
-        repository: "apple/swift-metrics.git",
-        versions: "2.13.0"..<"3.0.0",
-        products: [.coreMetrics]
-    ),
-    ExternalPackage(
-        repository: "apple/swift-nio",
-        versions: "2.101.2"..<"3.0.0",
-        products: [.nioCore, .nioEmbedded, .nioHTTP1, .nioPosix]
-    ),
-    ExternalPackage(
-        repository: "apple/swift-nio-http2",
-        versions: "1.46.0"..<"2.0.0",
-        products: [.nioHPACK, .nioHTTP2]
-    ),
-    ExternalPackage(
-        repository: "apple/swift-nio-ssl",
-        versions: "2.37.6"..<"3.0.0",
-        products: [.nioSSL]
-    ),
-    ExternalPackage(
-        repository: "hummingbird-project/hummingbird",
-        versions: "2.28.1"..<"3.0.0",
-        products: [.hummingbird, .hummingbirdCore],
-        traits: []
-    ),
-    ExternalPackage(
-        repository: "swift-server/async-http-client",
-        versions: "1.37.0"..<"2.0.0",
-        products: [.asyncHTTPClient],
-        traits: []
-    ),
-    ExternalPackage(
-        repository: "swift-server/swift-service-lifecycle.git",
-        versions: "2.13.0"..<"3.0.0",
-        products: [.serviceLifecycle]
-    ),
-    ExternalPackage(repository: "vapor/jwt-kit", versions: "5.7.1"..<"6.0.0", products: [.jwtKit]),
+    .init("swift-server/async-http-client", "1.37.0", [.asyncHTTPClient], traits: []),
+    .init("swift-server/swift-service-lifecycle.git", "2.13.0", [.serviceLifecycle]),
+    .init("vapor/jwt-kit", "5.7.1", [.jwtKit]),
+]
+
+/// The packages that those need, by the name of one of their products.
+let indirectPackages: [String: ExternalPackage] = [
+    "Algorithms": .init("apple/swift-algorithms.git", "1.2.1"),
+    "AsyncAlgorithms": .init("apple/swift-async-algorithms.git", "1.1.4"),
+    "Atomics": .init("apple/swift-atomics.git", "1.3.0"),
+    "Configuration": .init("apple/swift-configuration.git", "1.4.0", traits: []),
+    "NIOExtras": .init("apple/swift-nio-extras.git", "1.35.2"),
+    "NIOTransportServices": .init("apple/swift-nio-transport-services.git", "1.28.0"),
+    "RealModule": .init("apple/swift-numerics.git", "1.1.1"),
+    "ServiceContextModule": .init("apple/swift-service-context.git", "1.5.1"),
+    "RawStructuredFieldValues": .init("apple/swift-http-structured-headers.git", "1.7.0"),
+    "SystemPackage": .init("apple/swift-system.git", "1.8.1"),
 ]
 
 var modules: [Layer: [Module]] = [:]
@@ -971,6 +940,9 @@ modules[.programs] = [
 /// The library products.
 let sdk = ["Client", "Coordination", "Query", "Resilience", "Testing"]
 
+/// The programs that users install.
+let shipped = ["Martlet", "Operator", "TerraformProvider"]
+
 func fail(_ message: String) -> Never {
     print("error: \(message)")
     exit(1)
@@ -1020,15 +992,44 @@ func edges(to names: [String], _ products: [ExternalProduct]) -> [Target.Depende
 
 /// Whether SwiftPM reads this manifest for another package: from a git tag, or in its own checkout.
 ///
-/// Such a package gets the SDK alone, without our programs, tests, variables and warnings as errors.
+/// Such a package gets the SDK alone, without our programs, tests, variables and exact versions.
 let isDependency =
     Context.packageDirectory == "/"
     || URL(fileURLWithPath: Context.packageDirectory).pathComponents.dropLast().last == "checkouts"
         && FileManager.default.fileExists(atPath: Context.packageDirectory + "/../../repositories")
 
+/// Whether a variable is set for one of our own builds.
+func isSet(_ variable: String) -> Bool { !isDependency && Context.environment[variable] != nil }
+
 /// The settings of a new package, with which the examples and the manual's code are compiled.
+///
+/// Only CI fails on a warning, because a later compiler has new ones.
 let plainSettings: [SwiftSetting] =
-    [.swiftLanguageMode(.v6)] + (isDependency ? [] : [.treatAllWarnings(as: .error)])
+    [.swiftLanguageMode(.v6)] + (isSet("MARTLET_STRICT") ? [.treatAllWarnings(as: .error)] : [])
+
+/// The modules that a release build does not optimize, because no user waits for their code (ADR 56).
+let unoptimized: Set = [
+    "AdminAPI", "AdminClient", "BenchCommands", "ClusterCommands", "Doctor", "Kubernetes",
+    "NodeSettings", "Operator", "OperatorCore", "PKI", "Resources", "ServerCommands",
+    "ServiceCommands", "Simulator", "TerraformProvider", "Testing",
+]
+
+/// Optimizing instrumented code takes longer than a sanitizer's run. Fuzzing needs fast byte readers.
+let optimized =
+    isSet("MARTLET_SANITIZED")
+    ? ["Bytes", "JSON", "Records"] : Set(byName.keys).subtracting(unoptimized)
+
+/// The one configuration that is run, tested, measured and shipped.
+func releaseFlags(isOptimized: Bool) -> SwiftSetting {
+    // Cross-module optimization stands in for @inlinable. SwiftNIO requires that all modules agree on
+    // assertions, and a separate job for the module file would check the declarations twice.
+    let optimization =
+        isOptimized
+        ? ["-cross-module-optimization"]
+        : ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
+    let checks = isSet("MARTLET_SANITIZED") ? [] : ["-enforce-exclusivity=unchecked"]
+    return .unsafeFlags(optimization + checks + ["-enable-testing"], .when(configuration: .release))
+}
 
 let features = [
     "ExistentialAny", "InternalImportsByDefault", "MemberImportVisibility",
@@ -1047,12 +1048,14 @@ extension Target {
         _ folder: String,
         uses: [String] = [],
         products: [ExternalProduct] = [],
-        isPlain: Bool = false
+        isPlain: Bool = false,
+        isOptimized: Bool = false
     ) -> Target {
         path = folder
         dependencies += edges(to: uses, products)
         swiftSettings = plainSettings + (isPlain ? [] : features.map { .enableUpcomingFeature($0) })
         if !isPlain, !isTest { swiftSettings?.append(keepsExecutorHops) }
+        if !isDependency { swiftSettings?.append(releaseFlags(isOptimized: isOptimized)) }
         return self
     }
 }
@@ -1082,9 +1085,17 @@ for (module, layer) in all where used.contains(module.name) {
         let target: Target =
             layer == .programs ? .executableTarget(name: name) : .target(name: name)
         target.exclude = module.excludes
-        targets.append(target.at(path, uses: module.uses, products: module.products))
+        let isOptimized = optimized.contains(module.name)
+        targets.append(
+            target.at(path, uses: module.uses, products: module.products, isOptimized: isOptimized)
+        )
     }
-    if layer == .programs { products.append(.executable(name: module.name, targets: [name])) }
+    if layer == .programs {
+        let isStatic = shipped.contains(module.name) && !isSet("MARTLET_SANITIZED")
+        products.append(
+            .executable(name: module.name, targets: [name] + (isStatic ? ["Shipping"] : []))
+        )
+    }
     if let needs = module.tests {
         tests[module.name] = Target.testTarget(name: "\(module.name)Tests", exclude: needs.excludes)
             .at(
@@ -1136,6 +1147,18 @@ if !isDependency {
         targets.append(target)
     }
 
+    // A program's own target cannot ask for the static runtime: the tests contain it, and Swift Testing
+    // has no static form. The conditions never hold; SwiftPM warns about a package that nothing names.
+    let shipping = Target.target(name: "Shipping", path: "Tools/Shipping")
+    let staticRuntime = ["-static-stdlib", "-l_FoundationCShims", "-l_FoundationCollections"]
+    shipping.linkerSettings = [
+        .unsafeFlags(staticRuntime, .when(platforms: [.linux], configuration: .release))
+    ]
+    shipping.dependencies = indirectPackages.sorted { $0.key < $1.key }.map {
+        .product(name: $0.key, package: $0.value.name, condition: .when(platforms: [.wasi]))
+    }
+    targets.append(shipping)
+
     // Tools/build names the server's malloc, except for sanitizers, which have their own (ADR 109).
     if let allocator = Context.environment["MARTLET_ALLOCATOR"] {
         targets.first { $0.name == "Martlet" }?.linkerSettings = [.linkedLibrary(allocator)]
@@ -1152,13 +1175,18 @@ if !isDependency {
     }
 }
 
+let dependencies: [Package.Dependency] =
+    isDependency
+    ? packages.filter { !usedProducts.isDisjoint(with: $0.products) }
+        .map { .package(url: $0.url, from: $0.version, traits: $0.traits) }
+    : (packages + indirectPackages.values.sorted { $0.name < $1.name })
+        .map { .package(url: $0.url, exact: $0.version, traits: $0.traits) }
+
 let package = Package(
     name: "martlet",
     platforms: [.macOS(.v26)],
     products: products,
-    dependencies: packages.filter { !usedProducts.isDisjoint(with: $0.products) }.map {
-        .package(url: "https://github.com/\($0.repository)", $0.versions, traits: $0.traits)
-    },
+    dependencies: dependencies,
     targets: targets,
     cxxLanguageStandard: .cxx17
 )

@@ -39,21 +39,9 @@ jobs:
           init-shell: none
       - name: Run the make targets that every change must pass
         run: .ci/run
-      - name: Test the release build, and the chart's and the operator's whole life cycle
+      - name: Test the chart's and the operator's whole life cycle
         if: github.event_name != 'pull_request'
-        run: make conformance verify BUILD=release STEPS='kubernetes operator-lifecycle'
-
-  release-build:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    container: swift:6.3.1-bookworm
-    steps:
-      - name: Install the build tools
-        run: apt-get update && apt-get install -y --no-install-recommends make zip
-      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
-        with:
-          persist-credentials: false
-      - run: make build operator provider
+        run: make verify STEPS='kubernetes operator-lifecycle'
 
   # Unverified: this job has never run. Remove continue-on-error once it has passed.
   sdk-macos:

@@ -3,7 +3,7 @@ import Testing
 
 /// Swift 6.3's optimizer can lose the elements of a returned tuple that precede an `await` within it.
 ///
-/// The test build does not optimize most async code. See https://github.com/swiftlang/swift/pull/91911.
+/// See https://github.com/swiftlang/swift/pull/91911.
 struct AwaitedTupleTests {
     /// What precedes a returned tuple: a keyword, the start of a closure, or only indentation.
     private static let openers = ["return (", "return await (", "return try await (", "{ ("]

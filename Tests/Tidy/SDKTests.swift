@@ -40,7 +40,7 @@ struct SDKTests {
     @Test func theManifestCanBeUsedByVersion() {
         let manifest = SourceFile.read("Package.swift")
         #expect(manifest.contains(".library("))
-        for word in ["exact:", "branch:", "revision:", ".package(path:"] {
+        for word in ["branch:", "revision:", ".package(path:"] {
             #expect(!manifest.contains(word), "\(word) breaks or constrains dependent packages")
         }
     }

@@ -11,12 +11,12 @@ public enum Version {
     /// `Tools/stamp-commit` overwrites the 24 bytes after the label, so a commit needs no compilation.
     private static let stamp = "martlet-commit-stamp: unstamped               "
 
-    /// A line that tells this build from the packaged one, or nil in the release build.
+    /// A warning in a debug build, such as that of a plain `swift build`.
     public static var buildNotice: String? {
         var notice: String?
         func noteAssertions() -> Bool {
             notice =
-                "this is a development build, which checks assertions and is not fully optimized; "
+                "this is a debug build, which is not optimized; "
                 + "use 'make build' for production and benchmarks"
             return true
         }

@@ -287,10 +287,8 @@ def test_progress_appears_only_on_a_terminal(single):
         expect("running the benchmark")
     done = single.cli(*bench, "0.8")
     assert json.loads(done.stdout)["errors"] == 0
-    notices = re.findall(r"^Note: (this is a development build.*)\.$", single.nodes[0].log, re.M)
-    assert done.stderr.splitlines() == [f"warning: {notice}" for notice in notices]
-    if ".build-test" in MARTLET.parts:
-        assert notices
+    assert done.stderr == ""
+    assert "debug build" not in single.nodes[0].log
 
 
 def test_structured_output(single, tmp_path, name):

@@ -9,7 +9,7 @@ from .cluster import MARTLET
 from .system import ROOT, run
 
 # Runs the Makefile's recipes on the binary that is already there.
-MAKE = ("make", "--no-print-directory", "--assume-old=build", "--assume-old=development-binary")
+MAKE = ("make", "--no-print-directory", "--assume-old=build")
 
 
 def copy_symbols(path):

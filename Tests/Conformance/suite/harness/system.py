@@ -9,8 +9,8 @@ from pathlib import Path
 
 SUITE = Path(__file__).resolve().parents[1]
 ROOT = SUITE.parents[2]
-# The programs of the test build. $MARTLET_PROGRAMS names another folder, such as .build/debug.
-PROGRAMS = Path(os.environ.get("MARTLET_PROGRAMS") or ROOT / ".build-test" / "release").absolute()
+# The programs that `make test` builds. $MARTLET_PROGRAMS names another folder, such as .build/debug.
+PROGRAMS = Path(os.environ.get("MARTLET_PROGRAMS") or ROOT / ".build-release" / "release").absolute()
 
 
 def wait_until(condition, what="the condition", timeout=60, ignore=(), interval=0.1):

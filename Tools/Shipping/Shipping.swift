@@ -1,0 +1,1 @@
+// This target has no code. It carries linker settings and exact versions: see Package.swift.
