@@ -1815,7 +1815,7 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [changes, plan_id]
+                required: [changes, plan_id, plan]
                 properties: {plan_id: {type: string}, plan: {$ref: "#/components/schemas/LossPlan"}, changes: {type: array, items: {$ref: "#/components/schemas/Change"}}}
         default: {$ref: "#/components/responses/Error"}
 

@@ -119,7 +119,10 @@ import Testing
     @Test func convergingDoesNotCreateTheTenant() async throws {
         let change =
             #"{"action": "create", "kind": "tenant", "tenant": "a", "name": "a", "fields": []}"#
-        let node = FakeNode(.json(200, #"{"plan_id": "p", "changes": [\#(change)]}"#))
+        let plan = #"{"action": "apply", "effects": [], "risks": []}"#
+        let node = FakeNode(
+            .json(200, #"{"plan_id": "p", "plan": \#(plan), "changes": [\#(change)]}"#)
+        )
         try await withClient(of: node) { client in
             let error = await #expect(throws: AdminError.self) {
                 try await client.converge(TenantResource(name: "a"))
