@@ -63,7 +63,7 @@ enum ExternalProduct: String {
 struct ExternalPackage {
     let repository: String
 
-    /// Our own builds use exactly this version. Users of the SDK may take any later, compatible one.
+    /// The exact version of our own builds, and the oldest that users of the SDK may take.
     let version: Version
     let products: [ExternalProduct]
 
@@ -1014,7 +1014,7 @@ let unoptimized: Set = [
     "ServiceCommands", "Simulator", "TerraformProvider", "Testing",
 ]
 
-/// Optimizing instrumented code takes longer than a sanitizer's run. Fuzzing needs fast byte readers.
+/// Under a sanitizer, optimizing takes longer than the run, but fuzzing needs fast byte readers.
 let optimized =
     isSet("MARTLET_SANITIZED")
     ? ["Bytes", "JSON", "Records"] : Set(byName.keys).subtracting(unoptimized)
