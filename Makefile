@@ -94,7 +94,9 @@ test-tools: setup
 	$(PYTHON) -m pytest -q -p no:cacheprovider --timeout 120 Tests/Tools
 
 docs: setup build ## rewrite the manual's generated tables
-	Tools/build release --product TerraformProvider
+	Tools/build release --build-tests
+	DOCS_REWRITE=1 Tools/unit-tests $(PROGRAMS) LimitTableTests
+	DOCS_REWRITE=1 $(PYTHON) -m pytest -q -p no:cacheprovider Tests/Tools -k the_tables_are_current
 	DOCS_REWRITE=1 MARTLET_PROVIDER='$(CURDIR)/$(PROGRAMS)/TerraformProvider' $(UNDER_TEST) $(PYTEST) \
 		-q -k 'the_tables_are_current or the_reference_is_the_providers_schema'
 
@@ -102,16 +104,10 @@ format: ## format every Swift file in place
 	swift format --in-place --parallel --recursive $(FORMATTED)
 
 # The tests spend two thirds of their time waiting for elections and timeouts, so several fit on each core.
-conformance: setup build ## third-party clients against real nodes: PART=scripts or suite, MARK=faults, FILTER=backup
-	$(if $(filter-out suite $(if $(MARK)$(FILTER),,scripts),$(PART)),$(error PART is suite, or scripts without MARK and FILTER))
-ifeq ($(filter-out scripts,$(PART))$(MARK)$(FILTER),)
-	$(UNDER_TEST) $(PYTHON) Tests/Conformance/run.py --jobs $(or $(JOBS),4) --operations $(if $(FULL_TESTS),3000,500 --short)
-endif
-ifneq ($(PART),scripts)
+conformance: setup build ## third-party clients against real nodes: MARK=faults, FILTER=backup
 	Tools/build release --build-tests
-	$(UNDER_TEST) $(PYTEST) -n $(or $(JOBS),3) --dist $(or $(DIST),loadfile) --durations 10 \
+	$(UNDER_TEST) $(PYTEST) -n $(or $(JOBS),4) --dist $(or $(DIST),loadfile) --durations 10 \
 		-m '$(MARK)' -k '$(FILTER)'
-endif
 
 simulate: ## whole clusters under faults: MODE=streams or all, SEEDS=3000 FROM=1, or SEED=42
 	Tools/build release --product Simulator
