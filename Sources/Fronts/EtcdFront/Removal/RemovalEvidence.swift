@@ -10,7 +10,7 @@ struct RemovalEvidence {
         /// It is running, and could not tell for this reason.
         case unchecked(String)
 
-        /// It is down or too old to be asked, so the metadata and the staying members decide.
+        /// It is down, so the metadata and the staying members decide.
         case silent
     }
 
