@@ -337,9 +337,6 @@ public actor BackupJobs {
                 }
                     ?? LogRecord(.info, "a backup job finished", fields)
             )
-            guard await cluster.node.metadata()?.tenancy.requiresAuthentication == true else {
-                return
-            }
             cluster.runtime.audit.record(
                 AuditEvent(
                     time: Runtime.wallMilliseconds,
@@ -351,6 +348,8 @@ public actor BackupJobs {
                     outcome: error == nil ? .succeeded : .failed
                 )
             )
+            // A cancelled job is not reported as done, so it need not wait.
+            try? await cluster.node.awaitAudit()
         }
         do {
             try await body(ClusterAccess(node: cluster.node, runtime: cluster.runtime, host: host))

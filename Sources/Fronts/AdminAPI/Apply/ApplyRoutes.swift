@@ -19,6 +19,7 @@ enum ApplyRoutes {
             for desired in body.tenants {
                 let tenant = try ManagedTenant(desired.name, for: caller, cache: cache)
                 let state = try await tenant.state(managedBy: desired)
+                try tenant.checkUserNames(in: desired)
                 var changes = try TenantPlanner.plan(
                     desired,
                     named: tenant.name,

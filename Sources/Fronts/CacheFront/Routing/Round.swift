@@ -97,6 +97,9 @@ final class Round {
 
     deinit { reportFlush?(isFlushed) }
 
+    /// Reports the flush now, and returns false if the round has sent none.
+    func auditFlush() -> Bool { reportFlush.take()?(isFlushed) != nil }
+
     var bytes: ByteSlice { requests.slice }
 
     var heldBytes: Int {

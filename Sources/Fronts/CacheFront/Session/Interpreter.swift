@@ -24,6 +24,9 @@ final class Interpreter {
         /// Until the next tick.
         case sleeps
         case logsIn
+
+        /// Until the audit log has a flush, whose reply is in the output.
+        case audits
         case quits
     }
 
@@ -192,6 +195,7 @@ final class Interpreter {
         if round.isCommitted { client.database = round.database }
         if isOver, round.isCommitted { scripts.load(round.scriptsToLoad, &loadBudget) }
         if isOver { self.round = nil }
+        if isOver, round.auditFlush() { return .audits }
         // The session sends large replies before more are fetched.
         guard !isOver, output.count < Limits.outputBytes else { return .proceeded }
         let (tenant, now) = (access.identity.tenant, now)

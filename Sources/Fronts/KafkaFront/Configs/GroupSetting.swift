@@ -144,6 +144,11 @@ extension GroupSetting {
         var removed = alteration.replacesAll ? all.map(\.name) : []
         let current = authorizer.context.shard.metadata?.settings(ofGroup: group) ?? []
         for (name, operation) in try alteration.operations() {
+            if isRestore, name == DeadLetterAuthor.settingName {
+                let value = try operation.scalarValue(of: name) ?? ""
+                config.settings.append(TopicSetting(name: name, value: value))
+                continue
+            }
             guard let setting = named(name) else {
                 let known = all.map(\.name).joined(separator: ", ")
                 throw AdminError(.invalidConfig, "unknown group setting '\(name)': use \(known)")
@@ -160,7 +165,10 @@ extension GroupSetting {
         }
         let overrides = current.filter { !removed.contains($0.name) } + config.settings
         if !isRestore { try cluster.validateHeartbeats(overrides: overrides) }
-        try authorize(shareSettings: config.settings, authorizer)
+        if removed.contains(deadLetterTopic.name) { removed.append(DeadLetterAuthor.settingName) }
+        if let author = try authorize(shareSettings: config.settings, authorizer), !isRestore {
+            config.settings.append(author.setting)
+        }
         return .groupConfigured(config, removed: removed)
     }
 

@@ -21,6 +21,9 @@ struct ShareGroupSettings: Sendable {
     var timing = ShareGroupTiming()
     var allowsRenewal = true
     var deadLetterTopic: ByteSlice?
+
+    /// The stored form of a ``DeadLetterAuthor``.
+    var deadLetterAuthor = ""
     var copiesDeadLetters = true
 
     /// The settings of a group, by its stored ID, in this shard's copy of the metadata.
@@ -35,6 +38,7 @@ struct ShareGroupSettings: Sendable {
             }
         }
         for stored in shard.metadata?.settings(ofGroup: group) ?? [] {
+            if stored.name == DeadLetterAuthor.settingName { deadLetterAuthor = stored.value }
             guard let setting = GroupSetting.named(stored.name) else { continue }
             apply(stored.value, to: setting)
         }
@@ -101,7 +105,7 @@ extension GroupSetting {
         },
     ]
 
-    private static let deadLetterTopic = GroupSetting(
+    static let deadLetterTopic = GroupSetting(
         name: "errors.deadletterqueue.topic.name",
         kind: .string,
         defaultValue: "",
@@ -161,16 +165,21 @@ extension GroupSetting {
     }
 
     /// Throws if the caller may not store the settings.
+    ///
+    /// It returns the author to store if they name a dead-letter topic.
     static func authorize(
         shareSettings settings: [TopicSetting],
         _ authorizer: Authorizer
-    ) throws(AdminError) {
+    ) throws(AdminError) -> DeadLetterAuthor? {
+        var author: DeadLetterAuthor?
         for setting in settings {
             // The cluster writes dead letters on behalf of whoever names their topic.
             let topic = ACLResource.topic(ByteSlice(setting.value))
             guard setting.name == deadLetterTopic.name, !setting.value.isEmpty else { continue }
             guard authorizer.authorize(.write, topic) else { throw .denied(.write, topic) }
+            author = DeadLetterAuthor(of: setting.value, authorizer.call.scope)
         }
+        return author
     }
 }
 

@@ -40,7 +40,7 @@ extension OperationRunner {
     /// Plans, limits, commits and audits the items of a request, which succeed or fail independently.
     ///
     /// The caller is authorized in the same turn in which its records are proposed. When `completion`
-    /// is called, every shard of this node has applied them.
+    /// is called, every shard of this node has applied them, and their audit events are safe.
     public func perform<Item, Output>(
         each items: [Item],
         plan: @escaping (Item, OperationContext) throws -> Plan<Output>,
@@ -111,7 +111,7 @@ extension OperationRunner {
             shares?.release()
             queue.hold(-eventCount, for: caller)
             guard audit(plans, results) else { return completion(results) }
-            awaitAllShards { completion(results) }
+            awaitAllShards { environment.pipeline.awaitAudit { completion(results) } }
         }
         var isProposing = false
         var room = rights.flatMap { rights in

@@ -5,7 +5,7 @@ extension ClusterSetting {
     /// The settings that steer the Kafka front and the coordinators.
     static let ofBroker =
         BrokerLimit.all.map(\.setting) + [
-            topicDeletion, cleaner, mechanisms, addressLimits, principalRules,
+            topicDeletion, cleaner, mechanisms, addressLimits, principalRules, userNamePrefixes,
         ]
 
     fileprivate static let topicDeletion = ClusterSetting(

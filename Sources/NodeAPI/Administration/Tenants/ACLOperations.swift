@@ -48,6 +48,9 @@ extension RemoveACLsRequest: AdminOperation {
         let owner = try context.ownerOfRules(tenant)
         // ACLs are compared as they are listed, so that whatever is listed can be removed.
         let wanted = Set(acls.map(\.key))
+        for acl in acls where !ACLPrincipal.isGroup(acl.user) {
+            if let error = context.passwordError(inUser: acl.user, of: owner) { throw error }
+        }
         let found = owner.acls.filter { wanted.contains(TenantACL($0).key) }
         return try context.remove(found, from: owner) {
             ACLsResponse($0.flatMap(\.self), of: owner)
@@ -132,6 +135,12 @@ extension OperationContext {
     }
 
     fileprivate func rejection(of acl: ACLBinding, in tenant: TenantRecord) -> OperationError? {
+        let users =
+            (ACLPrincipal.isGroup(acl.principal) ? [] : [acl.principal])
+            + (acl.type == .user ? [acl.name.text] : [])
+        for user in users {
+            if let error = passwordError(inUser: user, of: tenant) { return error }
+        }
         var problem = acl.problem(in: tenant, of: image, acceptsTokens: node.tokens != nil)
         // A restore that skipped a deny rule would widen the grants that follow it.
         if problem == nil, !authority.identity.has(.restore) {

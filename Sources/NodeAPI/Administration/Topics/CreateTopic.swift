@@ -21,13 +21,10 @@ public struct CreateTopic: TopicOperation {
     public var action: String { "CreateTopics" }
 
     public func plan(in context: OperationContext) throws -> Plan<TopicCreation> {
-        // Create on the cluster stands for Create on every topic that no rule denies.
-        if SystemTopic.isReserved(bytes: name)
-            || context.authority.permissions?.allows(.create, .cluster) != true
-            || context.authority.permissions?.denies(.create, .topic(name)) == true
-        {
-            try context.require(.create, .topic(name))
+        guard context.authority.permissions?.grants(.create, .topic(name)) == true else {
+            throw OperationError(denying: .create, .topic(name))
         }
+        if SystemTopic.isReserved(bytes: name) { try context.require(.create, .topic(name)) }
         let tenant = try context.ownTenant()
         let validator = TopicSettingValidator(
             context: context,
