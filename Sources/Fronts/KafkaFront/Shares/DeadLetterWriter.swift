@@ -7,11 +7,12 @@ internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletSessions
 internal import MartletStreams
+internal import MartletTelemetry
 
 /// Moves one share group's dead letters from one partition to the group's dead-letter topic (KIP-1191).
 ///
 /// A letter is archived only after its copy is synced on a majority, so a failure in between repeats the copy
-/// and never loses it. While the topic cannot be written, the letters wait.
+/// and never loses it. While the topic cannot be written, or their author may not write it, the letters wait.
 final class DeadLetterWriter: RequestHandler {
     /// A partition of the dead-letter topic, and the tenant that pays for it.
     private typealias Destination = (partition: GroupID, tenant: Identity)
@@ -19,6 +20,7 @@ final class DeadLetterWriter: RequestHandler {
     private let proposer: ShareProposer
     private(set) var isRunning = false
     private var nextAttempt = Instant.zero
+    private var reportedDenial: String?
 
     init(_ proposer: ShareProposer) { self.proposer = proposer }
 
@@ -51,13 +53,15 @@ final class DeadLetterWriter: RequestHandler {
             return archive(letters.map(\.offsets), areWritten: false)
         }
         let payer = Identity(tenant: tenant.id, user: nil)
-        // A letter has no user or host, so the rules for everyone bind it.
-        let everyone = Permissions(
-            of: Identity(tenant: tenant.id, user: "*"),
-            from: "",
-            in: image.tenancy
+        let denial = DeadLetterAuthor.denial(
+            by: DeadLetterAuthor(stored: settings.deadLetterAuthor),
+            writing: name,
+            copying: settings.copiesDeadLetters ? source.name : nil,
+            in: tenant,
+            of: image.tenancy
         )
-        guard !everyone.denies(.write, .topic(name)),
+        report(denial, of: name, in: tenant)
+        guard denial == nil,
             let topic = allTopics[ByteSlice(source.tenantPrefix.array + name.array)],
             topic.settings.takesDeadLetters,
             let target = topic.groupID(of: Int32(index % max(1, topic.topic.partitions.count))),
@@ -74,6 +78,17 @@ final class DeadLetterWriter: RequestHandler {
         addRecords(to: batch) { [self] batch in
             if let batch { write(batch, to: (target, payer)) } else { finish(isWritten: false) }
         }
+    }
+
+    private func report(_ denial: String?, of topic: ByteSlice, in tenant: TenantRecord) {
+        defer { reportedDenial = denial }
+        guard let denial, denial != reportedDenial else { return }
+        let fields: [LogRecord.Field] = [
+            .text("queue", (tenant.id.localID(of: proposer.group) ?? proposer.group).text),
+            .text("topic", tenant.qualify(topic.text)), .text("reason", denial),
+            .text("fix", "set \(GroupSetting.deadLetterTopic.name) again to become its author"),
+        ]
+        context.shared.log.tell(LogRecord(.warn, "a queue may not write its dead letters", fields))
     }
 
     /// Adds the records of the first letters, as far as one read has them.

@@ -103,7 +103,10 @@ extension ClusterRecord {
         case .topicConfigured(let topic, let settings, let removed):
             return ("topic \(topic)", list(settings, removed))
         case .groupConfigured(let config, let removed):
-            return ("group \(config.group)", list(config.settings, removed))
+            // The cluster's own settings only repeat who the caller is.
+            let isGiven = { (name: String) in !name.hasPrefix("martlet.") }
+            let settings = config.settings.filter { isGiven($0.name) }
+            return ("group \(config.group)", list(settings, removed.filter(isGiven)))
         case .partitionMoved(let topic, let partition, _):
             return ("topic \(topic) partition \(partition)", [])
         case .clusterConfigured(let change):
