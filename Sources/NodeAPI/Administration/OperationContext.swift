@@ -5,6 +5,7 @@ internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
 public import MartletSessions
+internal import MartletUserInput
 
 /// The metadata and the caller's rights at the moment when a request's operations are planned.
 public final class OperationContext {
@@ -78,14 +79,15 @@ public final class OperationContext {
         }
         throw OperationError(
             .invalid,
-            "'\(name.clipped)' belongs to tenant \(prefix), not to \(tenant.name); remove the "
-                + "prefix, or select that tenant (--tenant \(prefix))"
+            "'\(Redaction.user(name).clipped)' belongs to tenant \(prefix), not to \(tenant.name); "
+                + "remove the prefix, or select that tenant (--tenant \(prefix))"
         )
     }
 
     /// Validates a user's name, and returns it without the tenant's prefix.
     public func user(_ name: String, of tenant: TenantRecord) throws -> String {
         let user = try local(name, in: tenant)
+        if let error = passwordError(inUser: user, of: tenant) { throw error }
         guard UserRecord.isSound(user) else {
             throw OperationError(.userNameMalformed(user.clipped))
         }

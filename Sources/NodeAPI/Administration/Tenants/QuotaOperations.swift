@@ -49,6 +49,7 @@ public struct QuotaChange: AdminOperation {
         try context.require(.alterConfigs, .cluster)
         if user == nil, client == nil { try context.requireClusterAdmin() }
         let tenant = try context.ownTenant()
+        if let user, let error = context.passwordError(inUser: user, of: tenant) { throw error }
         let record = ClusterRecord.tenancyChanged(change(of: tenant))
         if isDryRun { try context.preview(record) }
         return Plan(record, "tenant \(tenant.name)", details) { _, _ in }.dryRun(isDryRun)

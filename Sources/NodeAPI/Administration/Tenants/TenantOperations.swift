@@ -114,16 +114,7 @@ extension OperationContext {
         guard !names.contains("*") else {
             throw OperationError(.invalid, "'*' cannot be an admin; name each admin")
         }
-        return try names.map { name in
-            // Names from OIDC and certificates may contain colons too, but do not start with a user's name.
-            let admin = try user(name, of: tenant)
-            let login = String(admin.prefix { $0 != ":" })
-            guard login != admin, (image.users[tenant.qualify(login)] ?? image.users[login]) != nil,
-                image.users[tenant.qualify(admin)] == nil, !tenant.isAdmin(admin),
-                !authority.identity.has(.restore)
-            else { return admin }
-            throw OperationError(.invalid, "name the admin '\(login)' without a password")
-        }
+        return try names.map { try user($0, of: tenant) }
     }
 
     /// The result shows the tenant after the change, or as it is now if it has been deleted by then.

@@ -28,6 +28,7 @@ extension SetUserRequest: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         let stored = try context.storedName(ofUser: name)
+        try context.checkHasNoPassword(stored)
         let parsed = credentials.compactMap { SCRAMCredential($0) }
         guard !parsed.isEmpty, parsed.count == credentials.count else {
             throw OperationError(.credentialMalformed(name))
@@ -53,6 +54,9 @@ extension DeleteUserRequest: AdminOperation {
 
     public func plan(in context: OperationContext) throws -> Plan<Void> {
         let stored = try context.storedName(ofUser: name)
+        let tenancy = context.image.tenancy
+        let owner = tenancy.owner(of: stored) ?? tenancy.defaultTenant
+        if let error = context.passwordError(inUser: stored, of: owner) { throw error }
         guard context.image.level ?? .newest >= .safeDefaults else {
             throw OperationError(
                 .failedPrecondition,
@@ -128,11 +132,10 @@ extension OperationContext {
         else {
             throw OperationError.denied("user \(Redaction.user(name))")
         }
-        try checkHasNoPassword(stored)
         return stored
     }
 
-    /// Rejects `NAME:PASSWORD` before it reaches the audit log, unless such a user exists or is restored.
+    /// Rejects any colon in the name of a user with a password, unless the user exists or is restored.
     fileprivate func checkHasNoPassword(_ stored: String) throws {
         guard stored.contains(":"), image.users[stored] == nil, !authority.identity.has(.fullAccess)
         else { return }

@@ -1,0 +1,66 @@
+public import MartletController
+internal import MartletModel
+internal import MartletUserInput
+
+extension ClusterSetting {
+    static let userNamePrefixes = ClusterSetting(
+        name: "user.name.prefixes",
+        kind: .list,
+        defaultValue: "arn,https,repo,spiffe,system,urn",
+        documentation:
+            "What may precede the first colon in a user name from OIDC or a certificate. Any other new "
+            + "name with a colon is rejected as NAME:PASSWORD.",
+        bytesMax: AdminLimits.longClusterSettingBytesMax,
+        rule: { $0.contains(":") ? "expected prefixes without their colon" : nil }
+    )
+}
+
+extension MetadataImage {
+    /// Why a user name in a request must be taken for `NAME:PASSWORD`, without the password; or nil.
+    ///
+    /// Nothing but its prefix tells that from the name in a token or certificate. The name may start
+    /// with `User:` and the tenant's prefix. The tenant need not exist.
+    public func passwordProblem(inUser written: String, ofTenant tenantName: String) -> String? {
+        let text = ACLPrincipal.userName(in: written)
+        let name = ExactName(text).removing(prefix: tenantName + "/") ?? text
+        guard let colon = name.utf8.firstIndex(of: UInt8(ascii: ":")) else { return nil }
+        let login = String(decoding: name.utf8[..<colon], as: UTF8.self)
+        let tenant = tenancy[name: tenantName] ?? TenantRecord(id: TenantID(.max), name: tenantName)
+        if users[tenant.qualify(name)] != nil || tenant.mentions(name) { return nil }
+        let problem = "invalid user name '\(login.clipped):\(Redaction.placeholder)': "
+        guard (users[tenant.qualify(login)] ?? users[login]) == nil else {
+            return problem + "name the user without a password"
+        }
+        let setting = ClusterSetting.userNamePrefixes
+        let prefixes = ClusterSettings(clusterSettings).storedValue(of: setting)
+        let isListed = (prefixes ?? setting.defaultValue ?? "").split(separator: ",")
+            .contains { $0 == login }
+        // A distinguished name starts with an attribute.
+        guard !isListed, !login.contains("=") else { return nil }
+        return problem + "name the user without a password, or if the colon is part of the name, "
+            + "add '\(login.clipped)' to the cluster setting \(setting.name)"
+    }
+}
+
+extension TenantRecord {
+    /// Whether an admin, a group, an ACL or a quota names the user.
+    fileprivate func mentions(_ user: String) -> Bool {
+        let name = ExactName(user)
+        let limited = userQuotas.map(\.user) + clientQuotas.compactMap { $0.entity.user?.text }
+        return isAdmin(user) || access.groups.contains { $0.members.contains(name) }
+            || acls.contains { ExactName(ACLPrincipal.userName(in: $0.principal)) == name }
+            || limited.map(ExactName.init).contains(name)
+    }
+}
+
+extension OperationContext {
+    /// The error for `NAME:PASSWORD` in place of a user, before it is stored, audited or shown.
+    ///
+    /// A restore brings back the names that its backup has.
+    func passwordError(inUser name: String, of tenant: TenantRecord) -> OperationError? {
+        guard !authority.identity.has(.restore) else { return nil }
+        return image.passwordProblem(inUser: name, ofTenant: tenant.name).map {
+            OperationError(.invalid, $0)
+        }
+    }
+}
