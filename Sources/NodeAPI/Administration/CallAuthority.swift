@@ -71,13 +71,11 @@ public struct CallAuthority: Sendable {
     }
 
     /// Whether the caller may do this in its own tenant; a cluster admin needs no allow rule.
-    ///
-    /// The right to create in the cluster covers every name.
     public func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
         if isClusterAdmin, !isOpen, resource.type == .cluster { return true }
         guard let permissions else { return isClusterAdmin }
         // Kafka's port has no admin either until the cluster is secured.
-        if isOpen, resource.type == .topic { return permissions.allows(operation, resource) }
+        if isOpen, resource.type == .topic { return permissions.grants(operation, resource) }
         // Managing a durable prefix's partitions reveals none of the keys that a rule may deny.
         if isTenantAdmin, resource.type == .keyspace,
             [.create, .alter, .delete].contains(operation),
@@ -85,9 +83,8 @@ public struct CallAuthority: Sendable {
         {
             return true
         }
-        guard !permissions.denies(operation, resource) else { return false }
-        return isClusterAdmin || permissions.allows(operation, resource)
-            || operation == .create && permissions.allows(.create, .cluster)
+        return isClusterAdmin
+            ? !permissions.denies(operation, resource) : permissions.grants(operation, resource)
     }
 
     /// The stored name of a user or keyspace that the caller names, which may have its tenant's prefix.
@@ -105,5 +102,13 @@ public struct CallAuthority: Sendable {
     public func visibleName(of stored: String, in tenancy: Tenancy) -> String? {
         guard isClusterAdmin else { return tenancy[identity.tenant]?.localName(of: stored) }
         return tenancy.deletedOwner(of: stored) == nil ? stored : nil
+    }
+}
+
+extension Permissions {
+    /// Like `allows`, but Create on the cluster stands for Create on every name that no rule denies.
+    func grants(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
+        !denies(operation, resource)
+            && (allows(operation, resource) || operation == .create && allows(.create, .cluster))
     }
 }
