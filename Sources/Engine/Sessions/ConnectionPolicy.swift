@@ -1,13 +1,18 @@
-/// What a listener decides about a connection when it accepts it, for the front to enforce.
+/// What a listener decides about a connection, for the front to enforce.
 public struct ConnectionPolicy: Sendable {
     /// Whether the client is on another host, which the listener does not serve without a login.
     ///
     /// Such a client gets no more than an anonymous one gets from a secured cluster.
-    public let isProtected: Bool
+    /// It becomes true for an open connection when its port is closed to other hosts.
+    public var isProtected: Bool { protection() }
     public let crossSite: CrossSiteGuard
+    private let protection: @Sendable () -> Bool
 
-    public init(isProtected: Bool = false, crossSite: CrossSiteGuard = CrossSiteGuard()) {
-        self.isProtected = isProtected
+    public init(
+        isProtected: @autoclosure @escaping @Sendable () -> Bool = false,
+        crossSite: CrossSiteGuard = CrossSiteGuard()
+    ) {
+        protection = isProtected
         self.crossSite = crossSite
     }
 

@@ -240,7 +240,7 @@ struct Listeners: Sendable {
             try gate.secure(channel, on: service.rawValue, with: $0.context, filter: $0.filter)
         }
         let policy = policies.policy(of: channel, on: listener)
-        let requiresPassword = listener.requiresPassword || policy.isProtected
+        let requiresPassword = listener.requiresPassword
         let identifying = try track(
             channel,
             on: listener,

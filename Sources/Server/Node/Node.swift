@@ -122,6 +122,7 @@ public final class Node: Sendable {
                 let onEnd = directory.noting(onEnd)
                 try await host.start(shard, from: recovered, in: directory, log: log, onEnd: onEnd)
             }
+            await host.policies.settle()
             listeners = try await Listeners(
                 shards: host.shards,
                 http: host.http,

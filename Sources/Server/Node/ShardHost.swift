@@ -254,8 +254,9 @@ final class ShardHost: Sendable {
             // may not find peers to repair from.
             _ = workers.submit(.fresh) { try? directory.note(others: joiners) }
         }
-        let exposure = ExposureWarning(configuration) { [policies, workers] in
-            guard let ports = policies.closeInherited()?.joined(separator: ",") else { return }
+        let closePorts = { [policies, workers] (shard: Shard) in
+            guard policies.closeInherited(on: shard) else { return }
+            let ports = policies.anonymousAccess.inherited.joined(separator: ",")
             // A failed write is retried at the next start.
             _ = workers.submit(.fresh) { try? directory.note(anonymous: ports) }
         }
@@ -265,7 +266,8 @@ final class ShardHost: Sendable {
             http: http,
             certificates: certificates,
             memory: MemoryMonitor(configuration.memory),
-            exposure: exposure,
+            closePorts: closePorts,
+            exposure: ExposureWarning(configuration, policies),
             startup: StartupLog(transport: transport)
         )
     }

@@ -1,3 +1,5 @@
+import MartletController
+import MartletModel
 import MartletNodeSettings
 import Testing
 
@@ -50,16 +52,48 @@ import Testing
     ) throws {
         let node = try node("\(exposed) \(flags)")
         var access = node.anonymousAccess
-        access.resume(recorded, of: node)
+        access.resume(recorded, members: nil, of: node)
         #expect(access.inherited == ports)
     }
 
     @Test func aSecuredClusterKeepsOnlyTheInheritedPeerPort() throws {
         let node = try node("--name a --data-dir d --cluster a=h:1 --etcd h:2")
         var access = node.anonymousAccess
-        access.resume(nil, of: node)
-        let changes = [access.closeInherited(), access.closeInherited()]
-        #expect(changes == [true, false] && access.inherited == ["peer"])
+        access.resume(nil, members: node.membersText, of: node)
+        #expect(access.inheritsClientPorts)
+        access.closeInherited()
+        #expect(access.inherited == ["peer"])
+    }
+
+    @Test(arguments: [("a=", false), ("a=127.0.0.1:1", false), ("a=old:1", true)])
+    func thePeerPortIsInheritedOnlyIfItWasPublic(members: String, isInherited: Bool) throws {
+        let node = try node("--name a --data-dir d --cluster a=h:1")
+        var access = node.anonymousAccess
+        access.resume(nil, members: members, of: node)
+        #expect(access.inherited.contains("peer") == isInherited)
+    }
+
+    @Test(
+        arguments: [
+            ("http://old:1", "old:2", ["etcd", "kafka", "resp"]),
+            ("http://old:1", "127.0.0.1:2", ["etcd"]), ("http://localhost:1", "", []),
+        ] as [(String, String, [String])]
+    )
+    func anAddedAddressKeepsOnlyWhatWasPublic(etcd: String, kafka: String, ports: [String]) throws {
+        func record(_ etcd: String, _ kafka: String) -> NodeRecord {
+            NodeRecord(
+                id: NodeID(1),
+                name: "a",
+                peerAddress: "",
+                clientURLs: [etcd],
+                kafkaAddress: kafka
+            )
+        }
+        let node = try node("--dev --etcd h:1 --kafka h:2 --resp h:3")
+        var access = node.anonymousAccess
+        access.resume(nil, members: nil, of: node)
+        access.closeAdded(from: record(etcd, kafka), to: record("http://h:1", "h:2"))
+        #expect(access.inherited == ports)
     }
 
     @Test(arguments: ["dns", "true", "none,etcd"]) func otherWordsAreErrors(text: String) {

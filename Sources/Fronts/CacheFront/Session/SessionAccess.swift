@@ -61,10 +61,8 @@ final class SessionAccess {
             checkedVersion = pipeline.accessVersion
             let permissions = Permissions(of: identity, from: host, in: image.tenancy)
             (self.permissions, isUnrestricted) = (permissions, permissions.isUnrestricted)
-            login = pipeline.status(
-                of: identity,
-                listener.requiresPassword ? .always : .ifClusterRequires
-            )
+            let needsLogin = listener.requiresPassword || tracked?.policy.isProtected == true
+            login = pipeline.status(of: identity, needsLogin ? .always : .ifClusterRequires)
             holder = image.tenancy.holder(for: identity)
         }
         rejection =

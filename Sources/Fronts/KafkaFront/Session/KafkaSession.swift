@@ -226,7 +226,9 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         if isReadPaused { channel.resumeReading() }
     }
 
-    var requiresLogin: Bool { context.requiresLogin(on: listener) }
+    var requiresLogin: Bool { context.requiresLogin(on: listener) || isProtected }
+
+    private var isProtected: Bool { login.tracked?.policy.isProtected == true }
 
     /// Whether a login is required and the client has no valid one.
     var needsLogin: Bool { login.identity(at: context.now).isAnonymous && requiresLogin }
@@ -235,7 +237,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         gate.scope(
             of: identity,
             from: host,
-            requiresPassword: listener.requiresPassword,
+            requiresPassword: listener.requiresPassword || isProtected,
             in: context
         )
     }

@@ -1,3 +1,5 @@
+public import MartletController
+
 /// Which of a node's ports serve other hosts without a login.
 ///
 /// No port does unless `--allow-anonymous` names it, one of etcd's settings opens it, or an earlier release
@@ -51,20 +53,44 @@ public struct AnonymousAccess: Sendable, Equatable {
     }
 
     /// Takes over what a used data directory records; `recorded` is nil if an earlier release used it last.
-    public mutating func resume(_ recorded: String?, of node: NodeConfiguration) {
+    ///
+    /// `members` is the `membersText` of the last start, which tells whether the peer port was public.
+    public mutating func resume(_ recorded: String?, members: String?, of node: NodeConfiguration) {
         guard named == nil else { return }
+        func isPublic(_ members: String) -> Bool {
+            Self.isPublic(
+                members.split(separator: ",").flatMap { $0.split(separator: "=").dropFirst() }
+            )
+        }
+        let isPeerNew = members.map(isPublic) == false && isPublic(node.membersText)
         let exposed =
             node.listeners.filter { !$0.address.isLoopback && protects($0) }.map(\.service.rawValue)
-            + (refusedPeerPort(of: node) == nil ? [] : [Self.peer])
+            + (refusedPeerPort(of: node) == nil || isPeerNew ? [] : [Self.peer])
         let open = recorded?.split(separator: ",").map(String.init) ?? exposed
         inherited = Self.ports.filter(open.contains)
     }
 
-    /// Forgets the inherited client ports, as a secured cluster has no use for them; true if there were any.
-    public mutating func closeInherited() -> Bool {
-        let count = inherited.count
-        inherited.removeAll { $0 != Self.peer }
-        return inherited.count < count
+    public var inheritsClientPorts: Bool { inherited.contains { $0 != Self.peer } }
+
+    /// Forgets the inherited client ports, as a secured cluster has no use for them.
+    public mutating func closeInherited() { inherited.removeAll { $0 != Self.peer } }
+
+    /// If the node advertises a public address where it had none, keeps only the ports that were public.
+    ///
+    /// A node registers only its etcd and Kafka addresses, so the other client ports close too.
+    public mutating func closeAdded(from former: NodeRecord, to current: NodeRecord) {
+        func publicPorts(of record: NodeRecord) -> [String] {
+            let kafka = record.advertisedKafkaEndpoints.map(\.address)
+            return [(ListenerConfiguration.Service.etcd, record.clientURLs), (.kafka, kafka)]
+                .filter { Self.isPublic($0.1.map { $0[...] }) }.map(\.0.rawValue)
+        }
+        let known = publicPorts(of: former) + [Self.peer]
+        guard !publicPorts(of: current).allSatisfy(known.contains) else { return }
+        inherited.removeAll { !known.contains($0) }
+    }
+
+    private static func isPublic(_ addresses: [Substring]) -> Bool {
+        addresses.contains { Address(Address.authority($0))?.isLoopback != true }
     }
 
     /// Fails if any host could act as a node; a login cannot guard the peer port, and no cluster works without it.

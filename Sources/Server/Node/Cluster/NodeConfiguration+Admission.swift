@@ -67,7 +67,11 @@ extension NodeConfiguration {
         configuration.resumeDiscovered(recorded.node, members: recorded.members)
         configuration = configuration.completed(origin: recorded.origin, joiners: recorded.others)
         configuration.formerClusters = recorded.formerClusters
-        configuration.anonymousAccess.resume(recorded.anonymous, of: self)
+        configuration.anonymousAccess.resume(
+            recorded.anonymous,
+            members: recorded.members,
+            of: self
+        )
         if let text = recorded.kafkaAuth {
             guard let modes = KafkaAuthModes(text) else {
                 throw DataDirectoryError.malformed("\(dataDirectory)/node.json").complaint

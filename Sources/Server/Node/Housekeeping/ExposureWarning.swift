@@ -6,23 +6,20 @@ internal import MartletTelemetry
 
 /// Warns about what the node leaves open, at its start and when the cluster's requirement changes.
 struct ExposureWarning {
-    private var node: NodeConfiguration
-    private let onSecured: () -> Void
+    private let node: NodeConfiguration
+    private let policy: ListenerPolicy
 
     /// Whether the cluster required authentication when the node was last assessed.
     private var assessedRequirement: Bool?
 
-    /// `onSecured` is called when the node learns that the cluster requires authentication.
-    init(_ node: NodeConfiguration, onSecured: @escaping () -> Void = {}) {
-        (self.node, self.onSecured) = (node, onSecured)
+    init(_ node: NodeConfiguration, _ policy: ListenerPolicy) {
+        (self.node, self.policy) = (node, policy)
     }
 
     mutating func tick(_ shard: Shard) -> LogRecord? {
-        guard let isRequired = shard.metadata?.tenancy.requiresAuthentication,
-            isRequired != assessedRequirement, Self.isCaughtUp(shard)
+        guard let isRequired = shard.currentLoginRequirement, isRequired != assessedRequirement
         else { return nil }
         assessedRequirement = isRequired
-        if isRequired, node.anonymousAccess.closeInherited() { onSecured() }
         return record(isAuthenticationRequired: isRequired)
     }
 
@@ -46,7 +43,7 @@ struct ExposureWarning {
         if let openPeerPort { open.append("peer \(openPeerPort): anyone can act as a node") }
         if open.isEmpty { open = ["authenticated clients may do whatever no ACL covers"] }
         var fix = "martlet cluster secure --admin NAME; see docs/operations/secure.md"
-        if case let kept = node.anonymousAccess.inherited, !kept.isEmpty {
+        if case let kept = policy.anonymousAccess.inherited, !kept.isEmpty {
             fix += "; until then, a new node needs --allow-anonymous " + kept.joined(separator: ",")
         }
         return LogRecord(
@@ -59,7 +56,7 @@ struct ExposureWarning {
     private func exposure(of listener: ListenerConfiguration) -> String? {
         guard !listener.requiresLogin else { return nil }
         if !listener.address.isLoopback, listener.service != .http,
-            node.anonymousAccess.protects(listener)
+            policy.anonymousAccess.protects(listener)
         {
             return
                 "\(listener.service) \(listener.address): only this host is served without a login"
@@ -72,11 +69,5 @@ struct ExposureWarning {
         case .resp: return "resp \(listener.address): anyone can read and write the cache"
         case .http, .dns, .xds: return nil
         }
-    }
-
-    /// A node that replays or receives the log passes through states from before the requirement was set.
-    private static func isCaughtUp(_ shard: Shard) -> Bool {
-        guard let status = shard.status(.control), status.leader != nil else { return false }
-        return status.appliedIndex >= status.lastIndex && shard.metadata?.node(shard.node) != nil
     }
 }
