@@ -57,6 +57,7 @@ public struct CertificateIssuer: Sendable {
         )
         metrics.noteCertificate()
         caller.audit("IssueCertificate", "service \(service)", .succeeded)
+        try await caller.awaitAudit()
         return ServiceCertificate(
             spiffeId: id,
             certificate: issued.certificate,

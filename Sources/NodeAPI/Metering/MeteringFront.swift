@@ -27,6 +27,10 @@ public final class MeteringFront: ProtocolFront {
     private var appenders: [SystemLog: LogAppender] = [:]
     private var isShuttingDown = false
 
+    /// This shard's replies that wait for the audit log.
+    private var replies: [UInt64: () -> Void] = [:]
+    private var lastReply: UInt64 = 0
+
     /// The minute to which the shard's usage counters belong, and when they are taken next.
     private var minute: Int64
     private var nextCollection = Instant.zero
@@ -35,14 +39,23 @@ public final class MeteringFront: ProtocolFront {
     public static func factory(
         nodeName: String,
         usageIntervalNanoseconds: UInt64? = nil,
-        services: ServiceMeter? = nil
+        services: ServiceMeter? = nil,
+        log: Log = .silent
     ) -> FrontFactory {
         let shared = MeteringNodeState(services: services)
         let interval = usageIntervalNanoseconds ?? defaultUsageIntervalNanoseconds
-        return { MeteringFront($0, shared: shared, node: nodeName, usageInterval: interval) }
+        return {
+            MeteringFront($0, shared: shared, node: nodeName, usageInterval: interval, log: log)
+        }
     }
 
-    init(_ context: FrontContext, shared: MeteringNodeState, node: String, usageInterval: UInt64) {
+    init(
+        _ context: FrontContext,
+        shared: MeteringNodeState,
+        node: String,
+        usageInterval: UInt64,
+        log: Log
+    ) {
         self.context = context
         self.shared = shared
         router = Router(context.routes)
@@ -53,7 +66,8 @@ public final class MeteringFront: ProtocolFront {
                 context: context,
                 shared: shared,
                 node: node,
-                usageInterval: usageInterval
+                usageInterval: usageInterval,
+                log: log
             )
             : nil
         for log in SystemLog.allCases {
@@ -65,6 +79,7 @@ public final class MeteringFront: ProtocolFront {
         }
         router.attach(self)
         context.peers.handle(MeteringMessage.self, receive)
+        context.pipeline.auditBarrier = { [weak self] in self?.awaitAudit($0) }
     }
 
     /// Makes a graceful shutdown wait for the node's unwritten records, as if they were a connection.
@@ -109,8 +124,27 @@ public final class MeteringFront: ProtocolFront {
         page.write(.usageRecordsPending, UInt64(writer.pendingCount(of: .usage)))
     }
 
+    private func awaitAudit(_ completion: @escaping () -> Void) {
+        lastReply += 1
+        replies[lastReply] = completion
+        router.send(to: .home) { [id = lastReply, shard = router.shard] home in
+            home.writer?.hold { [unowned home] in home.router.send(to: shard) { $0.release(id) } }
+            home.write(at: home.context.clock.now)
+        }
+    }
+
+    /// The turn flushes the front that replies.
+    private func release(_ id: UInt64) {
+        replies.removeValue(forKey: id)?()
+        context.host.requestTurn()
+    }
+
     private func write(at now: Instant) {
-        for (leader, message) in writer?.poll(at: now) ?? [] { send(message, to: leader) }
+        guard let writer else { return }
+        let deliveries = writer.poll(at: now)
+        for (leader, message) in deliveries { send(message, to: leader) }
+        if !deliveries.isEmpty { context.host.requestTurn() }
+        for reply in writer.takeReplies(at: now) { reply() }
     }
 
     private func send(_ message: MeteringMessage, to node: NodeID) {

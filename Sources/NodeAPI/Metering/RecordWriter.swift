@@ -4,6 +4,7 @@ internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
 internal import MartletSessions
+internal import MartletTelemetry
 
 /// Turns a node's audit events and usage into records, and keeps them until their logs have them.
 ///
@@ -14,7 +15,11 @@ final class RecordWriter {
     /// How long the audit log may accept nothing before it counts as unavailable; it spans an election.
     private static let stallNanoseconds: UInt64 = 10_000_000_000
 
+    /// How long it may accept nothing before replies stop waiting for it; clients often allow 5 s.
+    private static let replyWaitNanoseconds: UInt64 = 3_000_000_000
+
     private let context: FrontContext
+    private let nodeLog: Log
     private let shared: MeteringNodeState
     private let node: String
     private let usageInterval: UInt64
@@ -24,14 +29,28 @@ final class RecordWriter {
     private var sampler = StorageSampler()
     private var outboxes: [SystemLog: Outbox]
     private var droppedChangeCount = 0
-    private var stallsAt = Instant.zero
+    private var held = HeldReplies()
+
+    /// The changes in the audit log's unacknowledged submission.
+    private var submittedChangeCount = 0
+
+    /// When the audit log was last ready for records, or not needed.
+    private var lastProgress: Instant
     private var next = (creation: Instant.zero, sample: Instant.zero, usage: Instant.zero)
 
     /// Set for a shutdown, during which nothing waits for its interval.
     var isFlushing = false
 
-    init(context: FrontContext, shared: MeteringNodeState, node: String, usageInterval: UInt64) {
+    init(
+        context: FrontContext,
+        shared: MeteringNodeState,
+        node: String,
+        usageInterval: UInt64,
+        log: Log
+    ) {
         self.context = context
+        nodeLog = log
+        lastProgress = context.clock.now
         self.shared = shared
         self.node = node
         self.usageInterval = usageInterval
@@ -45,7 +64,7 @@ final class RecordWriter {
     /// The audit events that wait for a log that is unavailable.
     var stalledEventCount: Int {
         guard let image = context.shard.metadata, SystemLog.isEnabled(in: image),
-            context.clock.now >= stallsAt
+            context.clock.now >= lastProgress + Self.stallNanoseconds
         else { return 0 }
         return pendingCount(of: .audit)
     }
@@ -56,7 +75,44 @@ final class RecordWriter {
         return waiting + (outboxes[log]?.pending?.records.count ?? 0)
     }
 
-    func acknowledge(_ id: SubmissionID, in log: SystemLog) { outboxes[log]?.acknowledge(id) }
+    func acknowledge(_ id: SubmissionID, in log: SystemLog) {
+        if log == .audit, outboxes[log]?.pending?.id == id {
+            held.noteWritten(submittedChangeCount)
+        }
+        outboxes[log]?.acknowledge(id)
+    }
+
+    /// Keeps a reply for ``takeReplies(at:)`` until the changes that were recorded so far are safe.
+    func hold(_ reply: @escaping () -> Void) {
+        if let image = context.shard.metadata, SystemLog.isEnabled(in: image) {
+            names.update(image.tenancy)
+            collectEvents()
+        }
+        held.hold(reply)
+    }
+
+    /// Returns the replies whose changes are in the audit log, or in the node's own log.
+    ///
+    /// The second happens while the audit log is unavailable, so that it cannot block its own repair.
+    func takeReplies(at now: Instant) -> [() -> Void] {
+        if isFlushing || now >= lastProgress + Self.replyWaitNanoseconds || !isServed {
+            for record in held.abandon() { report(record) }
+        }
+        return held.takeReplies()
+    }
+
+    /// Whether the audit log exists and takes this node's records, which ends with its removal.
+    private var isServed: Bool {
+        guard let image = context.shard.metadata, SystemLog.isEnabled(in: image) else {
+            return false
+        }
+        return !image.isFounded || image.member(context.shard.node) != nil
+    }
+
+    private func report(_ record: AuditRecord) {
+        let event = LogRecord.Field.text("event", RecordJSON.encode(record).text)
+        nodeLog.tell(LogRecord(.warn, "a change is not in the audit log yet", [event]))
+    }
 
     /// Takes what the node has collected, and returns the submissions to send now.
     func poll(at now: Instant) -> [Delivery] {
@@ -65,12 +121,13 @@ final class RecordWriter {
         guard SystemLog.isEnabled(in: image) else {
             _ = (context.audit.take(), shared.takeSamples())
             droppedChangeCount = context.audit.droppedChangeCount
+            lastProgress = now
             context.audit.setDraining(false)
             shared.setWriting(false)
             return []
         }
         names.update(image.tenancy)
-        context.audit.setDraining(now < stallsAt)
+        context.audit.setDraining(now < lastProgress + Self.stallNanoseconds)
         context.audit.setDivided(image.tenancy.dividesBudgets)
         collectEvents()
         collectUsage()
@@ -100,7 +157,13 @@ final class RecordWriter {
         droppedChangeCount += droppedChanges
         let (events, droppedCount) = context.audit.take()
         audit.noteDropped(events: droppedCount, changes: droppedChanges)
-        for event in events { audit.add(event, tenant: names[event.identity.tenant]) }
+        for event in events {
+            let tenant = names[event.identity.tenant]
+            let isQueued = audit.add(event, tenant: tenant)
+            guard event.outcome == .succeeded else { continue }
+            let record = AuditRecord(event, tenant: tenant, node: node)
+            if isQueued { held.add(record) } else { report(record) }
+        }
     }
 
     private func collectUsage() {
@@ -148,11 +211,13 @@ final class RecordWriter {
         let limit = Limits.recordsPerSubmission
         switch log {
         case .audit:
-            stallsAt = now + Self.stallNanoseconds
+            lastProgress = now
             guard audit.count > 0 else { return [] }
             let wallTime = context.wallClock.milliseconds
-            return audit.take(limit: limit, at: now, wallTime: wallTime, isFinal: isFlushing)
-                .map { RecordJSON.encode($0) }
+            let records = audit.take(limit: limit, at: now, wallTime: wallTime, isFinal: isFlushing)
+            let succeeded = AuditEvent.Outcome.succeeded.rawValue
+            submittedChangeCount = records.count { $0.outcome == succeeded }
+            return records.map { RecordJSON.encode($0) }
         case .usage:
             guard usage.count > 0, isFlushing || now >= next.usage else { return [] }
             let records = usage.take(limit: limit)

@@ -8,4 +8,11 @@ extension LocalNode {
     ) async throws -> Value {
         try await withHomeShard { try body($0.pipeline) }
     }
+
+    /// Returns once a crash cannot lose the changes that this node has audited so far.
+    public func awaitAudit() async throws {
+        try await onHomeShard { (home, reply: @escaping (Result<Void, any Error>) -> Void) in
+            home.pipeline.awaitAudit { reply(.success(())) }
+        }
+    }
 }

@@ -20,6 +20,9 @@ public final class RequestPipeline {
     private var seen = (tenancy: UInt64?.none, users: UserTable())
     private var changedAt: UInt64 = 0
 
+    /// Set by the front that writes the audit log; see ``awaitAudit(_:)``.
+    public var auditBarrier: ((_ completion: @escaping () -> Void) -> Void)?
+
     init(shard: Shard, quotas: QuotaEnforcer, audit: AuditQueue, wallClock: any WallClock) {
         self.shard = shard
         self.quotas = quotas
@@ -187,6 +190,13 @@ public final class RequestPipeline {
                 outcome: outcome
             )
         )
+    }
+
+    /// Calls `completion` on this shard once a crash cannot lose the changes that were audited so far.
+    ///
+    /// The reply to a change must wait for this (ADR 32). It may be called before this returns.
+    public func awaitAudit(_ completion: @escaping () -> Void) {
+        if let auditBarrier { auditBarrier(completion) } else { completion() }
     }
 
     private func refresh() {

@@ -48,6 +48,7 @@ final class LocalCall: CommandSource {
             case .proceeded: continue
             case .blocked: return
             case .sleeps: return front.wakeAtNextTick(interpreter.client.id)
+            case .audits: return front.wakeAfterAudit(interpreter.client.id)
             case .needsInput, .logsIn, .quits: return close()
             }
         }

@@ -20,6 +20,14 @@ public struct CacheListener: Sendable {
     }
 }
 
+extension CacheFront {
+    /// Wakes a session, never within this call, once the changes that were audited so far are safe.
+    func wakeAfterAudit(_ number: UInt64) {
+        context.pipeline.awaitAudit { [post = router.poster] in post { $0.sessions[number]?.wake() }
+        }
+    }
+}
+
 /// One client's connection: it parses requests, has them executed in order, and applies backpressure.
 public final class CacheSession: ProtocolSession, CommandSource {
     private enum Phase {
@@ -28,7 +36,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
         /// Until the next tick.
         case sleeping
 
-        /// Until a login has been checked, or the shard has done its other work.
+        /// Until a login has been checked or a flush audited, or the shard has done its other work.
         case suspended
 
         /// The last reply has been written, and input is discarded.
@@ -150,6 +158,9 @@ public final class CacheSession: ProtocolSession, CommandSource {
                 phase = .sleeping
                 front.wakeAtNextTick(number)
             case .logsIn: phase = .suspended
+            case .audits:
+                phase = .suspended
+                return front.wakeAfterAudit(number)
             case .quits: finish(interpreter)
             }
             writeOutput(of: interpreter)

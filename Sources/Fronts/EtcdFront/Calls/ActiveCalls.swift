@@ -300,14 +300,23 @@ final class ActiveCalls {
     func reply(_ call: Call, _ response: some WireMessage) {
         guard requireRoom(call) else { return }
         meter(call, response.encodedLength)
-        switch remove(call.id, .ok) {
-        case let origin? where call.isDirect:
+        let isChange = auditor.end(call, hasSucceeded: true)
+        guard let origin = remove(call.id, .ok) else { return }
+        guard isChange else { return deliver(response, to: origin, isDirect: call.isDirect) }
+        context.pipeline.awaitAudit { [unowned self] in
+            deliver(response, to: origin, isDirect: call.isDirect)
+        }
+    }
+
+    private func deliver(_ response: some WireMessage, to origin: CallOrigin, isDirect: Bool) {
+        if isDirect {
             // It shares the keyspace's memory, and its caller takes it at once.
             post(.value(ResponseValue(response, byteCount: 0)), to: origin)
             end(origin, .ok)
-        case .local(let connection, let id): connection.reply(id) { response.encode(into: &$0) }
-        case let origin?: finish(with: .reply(response.encoded), origin)
-        case nil: return
+        } else if case .local(let connection, let id) = origin {
+            connection.reply(id) { response.encode(into: &$0) }
+        } else {
+            finish(with: .reply(response.encoded), origin)
         }
     }
 

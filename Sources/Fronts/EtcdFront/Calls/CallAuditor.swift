@@ -19,10 +19,12 @@ final class CallAuditor {
         pending.insert(String(resource.prefix(Limits.auditResourceCharactersMax)), for: call.id)
     }
 
-    /// Records the call's change, if it has begun one.
-    func end(_ call: Call, hasSucceeded: Bool) {
-        guard let resource = pending.remove(call.id) else { return }
+    /// Records the call's change, and returns false if it has begun none.
+    @discardableResult
+    func end(_ call: Call, hasSucceeded: Bool) -> Bool {
+        guard let resource = pending.remove(call.id) else { return false }
         record(call, resource, hasSucceeded ? .succeeded : .failed)
+        return true
     }
 
     func deny(_ call: Call) {

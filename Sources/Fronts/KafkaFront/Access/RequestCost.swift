@@ -1,18 +1,20 @@
 internal import MartletKafkaWire
 internal import MartletSessions
 
-// A request's cost is known before it is decoded.
-extension RequestCost {
-    /// Whether the request makes an audited change that is no `AdminOperation`, which has its own limit.
-    static func isAudited(_ request: InboundRequest) -> Bool {
-        switch request.api {
+extension KafkaAPI {
+    /// Whether it makes an audited change that is no `AdminOperation`, which does its own auditing.
+    var isAudited: Bool {
+        switch self {
         case .deleteRecords, .deleteGroups, .offsetDelete, .electLeaders, .writeTxnMarkers,
             .alterShareGroupOffsets, .deleteShareGroupOffsets:
             return true
         default: return false
         }
     }
+}
 
+// A request's cost is known before it is decoded.
+extension RequestCost {
     /// Nil for a request that precedes a login or has no known API.
     init?(of request: InboundRequest) {
         guard let api = request.api else { return nil }

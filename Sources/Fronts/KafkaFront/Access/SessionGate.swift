@@ -58,7 +58,7 @@ struct SessionGate {
     ) -> Bool {
         let earlier = hold.take()
         guard var cost = RequestCost(of: request) else { return false }
-        if RequestCost.isAudited(request) {
+        if request.api?.isAudited == true {
             cost.audit = .certain(isClusterAdmin: scope.permissions.isClusterAdmin)
         }
         let obstacle = pipeline.obstacle(

@@ -135,14 +135,13 @@ final class HandlerContext {
         apiCounters.count(writer.firstError, of: call.api)
         guard !writer.isOverfull else { return disconnect(call) }
         tracer.end(call, writer.firstError, response: response)
-        guard !call.isTyped else {
-            precondition(files.isEmpty, "a typed response has placeholders instead of records")
-            return finish(
-                call,
-                with: Reply(TypedReply(response, to: call), byteCount: writer.count)
-            )
-        }
-        finish(call, with: Reply(pieces: writer.take(), files: files))
+        precondition(!call.isTyped || files.isEmpty, "a typed response has placeholders")
+        let reply =
+            call.isTyped
+            ? Reply(TypedReply(response, to: call), byteCount: writer.count)
+            : Reply(pieces: writer.take(), files: files)
+        guard call.api.isAudited else { return finish(call, with: reply) }
+        pipeline.awaitAudit { [unowned self] in finish(call, with: reply) }
     }
 
     /// Ends the connection without a response to `call`, after the responses to earlier requests.

@@ -2,6 +2,7 @@ public import MartletController
 internal import MartletEnvironment
 public import MartletNodeClient
 public import MartletSessions
+internal import Synchronization
 
 /// A caller that may use the API; the fronts decide what it may do.
 public struct Caller: Sendable {
@@ -16,6 +17,9 @@ public struct Caller: Sendable {
     public let auditQueue: AuditQueue
     let logins: LoginService
     var api = AuditEvent.API.http
+
+    /// Shared by the copies that one request makes.
+    let changes = AuditedChanges()
 
     /// Calls the fronts as this caller.
     public var client: NodeClient {
@@ -136,7 +140,7 @@ public struct Caller: Sendable {
 
     /// Records an event that no front records.
     public func audit(_ action: String, _ resource: String, _ outcome: AuditEvent.Outcome) {
-        guard metadata.tenancy.requiresAuthentication else { return }
+        if outcome == .succeeded { changes.arePending.store(true, ordering: .relaxed) }
         auditQueue.record(
             AuditEvent(
                 time: Runtime.wallMilliseconds,
@@ -149,4 +153,14 @@ public struct Caller: Sendable {
             )
         )
     }
+
+    /// Returns once a crash cannot lose the changes that ``audit(_:_:_:)`` has recorded.
+    public func awaitAudit() async throws {
+        if changes.arePending.exchange(false, ordering: .relaxed) { try await node.awaitAudit() }
+    }
+}
+
+/// Whether a request has audited a change, for which its response must wait.
+final class AuditedChanges: Sendable {
+    let arePending = Atomic(false)
 }

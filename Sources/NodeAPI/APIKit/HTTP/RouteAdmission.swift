@@ -78,6 +78,7 @@ struct RouteAdmission: Sendable {
             }
             throw error
         }
+        try await caller.awaitAudit()
         if method == .get { try await caller.confirm() }
         let byteCount = request.isHead ? 0 : response.body.contentLength ?? 0
         guard request.exchange.reserveResponse(byteCount, isOptional: isRead) else {

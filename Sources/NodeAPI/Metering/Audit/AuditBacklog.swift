@@ -41,14 +41,18 @@ struct AuditBacklog {
     /// The waiting records, including a report of dropped events.
     var count: Int { changes.count + rejections.count + min(1, unreported.events) }
 
-    mutating func add(_ event: AuditEvent, tenant: String) {
+    /// Returns false if the event was dropped.
+    @discardableResult
+    mutating func add(_ event: AuditEvent, tenant: String) -> Bool {
         let isChange = event.outcome == .succeeded
         guard isChange ? admitChange(of: event.identity) : admitRejection(event) else {
-            return noteDropped(events: 1, changes: isChange ? 1 : 0)
+            noteDropped(events: 1, changes: isChange ? 1 : 0)
+            return false
         }
         lastArrival += 1
         let entry = (lastArrival, event.identity, AuditRecord(event, tenant: tenant, node: node))
         if isChange { changes.append(entry) } else { rejections.append(entry) }
+        return true
     }
 
     /// Counts dropped events; `changes` of them were successful changes.

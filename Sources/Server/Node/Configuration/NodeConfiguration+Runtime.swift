@@ -73,7 +73,7 @@ extension NodeConfiguration {
             { ConnectionFront($0) },
             etcdFront(diagnostics),
             kafkaFront(tiering: tiering, schemas: schemas, shardCount: shardCount, log: log),
-            meteringFront(meter),
+            meteringFront(meter, log: log),
             diagnostics.front,
             { AdministrationFront($0) },
         ]

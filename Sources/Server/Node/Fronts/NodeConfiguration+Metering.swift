@@ -1,13 +1,15 @@
 internal import MartletMetering
 internal import MartletNodeSettings
 internal import MartletSessions
+internal import MartletTelemetry
 
 extension NodeConfiguration {
-    func meteringFront(_ services: ServiceMeter) -> FrontFactory {
+    func meteringFront(_ services: ServiceMeter, log: Log) -> FrontFactory {
         MeteringFront.factory(
             nodeName: name,
             usageIntervalNanoseconds: usageIntervalNanoseconds,
-            services: services
+            services: services,
+            log: log
         )
     }
 }

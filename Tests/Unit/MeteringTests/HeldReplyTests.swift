@@ -1,0 +1,54 @@
+import MartletModel
+import MartletSessions
+import Testing
+
+@testable import MartletMetering
+
+@Suite struct HeldReplyTests {
+    @Test(arguments: [(1, 0), (3, 2)])
+    func aReplyFollowsTheCommitOfItsChange(shardCount: Int, shard: Int) throws {
+        let cluster = try MeteringCluster(shardCount: shardCount)
+        try cluster.secure()
+        let count = 3 * Limits.recordsPerSubmission
+        var written: [Int] = []
+        for number in 0..<count {
+            cluster.record("denied", on: 1, .denied)
+            cluster.record("change \(number)", on: 1)
+            cluster.context(of: 1, shard: shard).pipeline.awaitAudit {
+                let counts = (0..<3).map { cluster.values(of: .audit, on: $0).count }
+                written.append(counts.max() ?? 0)
+            }
+        }
+        try cluster.wait { written.count == count }
+        let events = try cluster.verifiedEvents(on: 1)
+        for (number, end) in written.enumerated() {
+            #expect(events.prefix(end).contains { $0.resource == "change \(number)" })
+        }
+    }
+
+    @Test func noReplyWaitsInAClusterWithoutALog() throws {
+        let cluster = try MeteringCluster(size: 1)
+        var isAnswered = false
+        cluster.record("change", on: 0)
+        cluster.context(of: 0).pipeline.awaitAudit { isAnswered = true }
+        #expect(isAnswered)
+    }
+
+    @Test func anUnavailableLogDelaysOnlyTheFirstReply() throws {
+        let cluster = try MeteringCluster()
+        try cluster.secure()
+        cluster.copies = { _, _ in 0 }
+        var answers = 0
+        cluster.record("first", on: 1)
+        cluster.context(of: 1).pipeline.awaitAudit { answers += 1 }
+        cluster.pass(ticks: 20)
+        #expect(answers == 0)
+        try cluster.wait { answers == 1 }
+        cluster.record("second", on: 1)
+        cluster.context(of: 1).pipeline.awaitAudit { answers += 1 }
+        #expect(answers == 2)
+        cluster.copies = { _, _ in 1 }
+        try cluster.wait { cluster.values(of: .audit).count == 2 }
+        #expect(try cluster.verifiedEvents().map(\.resource) == ["first", "second"])
+    }
+}
