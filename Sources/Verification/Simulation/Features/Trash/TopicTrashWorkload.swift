@@ -86,17 +86,35 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
     }
 
     private func produce(to index: Int, _ record: TopicRecord) {
-        var source = topics[index].pending?.source ?? addBatch(to: index)
-        var builder = BatchBuilder()
-        if index.isMultiple(of: 2) {
-            let first = topics[index].pending?.renameCount ?? record.renameCount
-            if first < record.renameCount { mark(.batchRetriedAcrossRestore) }
-            topics[index].pending = (source, first)
+        let source = topics[index].pending?.source ?? addBatch(to: index)
+        guard index.isMultiple(of: 2) else {
+            // A producer that has started again reuses sequence 0 for other records.
+            return send(
+                [(source, batch(source, isSigned: random.happens(permille: 200)))],
+                to: record
+            )
+        }
+        let first = topics[index].pending?.renameCount ?? record.renameCount
+        if first < record.renameCount { mark(.batchRetriedAcrossRestore) }
+        topics[index].pending = (source, first)
+        guard random.happens(permille: 400) else {
+            return send([(source, batch(source))], to: record)
+        }
+        guard let next = topics[index].pipelined else {
             // As if the pending batch had been rejected, with the next one already on its way.
-            if topics[index].pipelined == nil, random.happens(permille: 300) {
-                source = addBatch(to: index, ahead: 1)
-                topics[index].pipelined = source
-            }
+            let next = addBatch(to: index, ahead: 1)
+            topics[index].pipelined = next
+            return send([(next, batch(next))], to: record)
+        }
+        // Both are sent again, and a wrong checksum has the first one rejected before it is proposed.
+        var corrupt = batch(source).array
+        corrupt[corrupt.count - 1] ^= 1
+        send([(source, ByteSlice(corrupt)), (next, batch(next))], to: record)
+    }
+
+    private func batch(_ source: UInt64, isSigned: Bool = true) -> ByteSlice {
+        var builder = BatchBuilder()
+        if isSigned {
             let sequence = batches[Int(source)].sequence
             builder.sign(ProducerID(7), ProducerEpoch(0), baseSequence: sequence)
         }
@@ -104,8 +122,15 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
         label.integer(source)
         label.integer(UInt64(0))
         builder.add(key: nil, value: label.slice, timestamp: 1_000)
-        let request = StreamsRequest.produce(Self.partition(of: record.name), builder.batch)
-        producer.send([StreamsCall(number: source, request: request, mayRepeat: false)]) { [self] in
+        return builder.batch
+    }
+
+    private func send(_ batches: [(source: UInt64, bytes: ByteSlice)], to record: TopicRecord) {
+        let partition = Self.partition(of: record.name)
+        let calls = batches.map {
+            StreamsCall(number: $0.source, request: .produce(partition, $0.bytes), mayRepeat: false)
+        }
+        producer.send(calls) { [self] in
             guard case .produced(let result) = $1, result.errorCode == .none else { return }
             try acknowledge($0, at: Offset(result.baseOffset))
         }
