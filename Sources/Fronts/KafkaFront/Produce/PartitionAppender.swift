@@ -42,7 +42,9 @@ final class PartitionAppender: RequestHandler {
         let request = AppendRequest(options, count: appends.count, completion: completion)
         for (slot, append) in appends.enumerated() {
             do throws(ProduceError) {
-                try validate(append.records, for: admit(append, as: slot, of: request))
+                let records = append.records?.joined
+                try noteArrival(of: records, for: append.group, from: options.call.client)
+                try validate(records, for: admit(append, as: slot, of: request))
             } catch {
                 if let group = append.group, !error.isRedirect {
                     context.traffic.update(group) { $0.errors &+= 1 }
@@ -74,6 +76,19 @@ final class PartitionAppender: RequestHandler {
     func tick() { startValidations() }
 
     private var congestion: JournalCongestion? { shard.partitions.memory.journalCongestion }
+
+    /// Must precede every check that a client retries, or a later batch could overtake the rejected one.
+    private func noteArrival(
+        of records: ByteSlice?,
+        for group: GroupID?,
+        from client: ClientConnection
+    ) throws(ProduceError) {
+        guard let group, let records, let header = try? RecordBatch(records).header,
+            header.producerID != .none,
+            !shard.partitions.receive(header, from: client.id, for: group)
+        else { return }
+        throw .code(.notEnoughReplicas)
+    }
 
     /// Checks that the partition can take a batch now.
     private func admit(
@@ -107,25 +122,11 @@ final class PartitionAppender: RequestHandler {
         )
     }
 
-    /// Checks the leadership and the producer's ACLs again for a batch that has waited.
-    private func readmit(_ append: PendingAppend) throws(ProduceError) {
-        guard shard.status(append.group)?.isLeader == true else { throw .notLeader(append.group) }
-        let rejection = context.recheck(append.request.options.call) {
-            $0.authorize(.write, .topic(append.topic.name))
-        }
-        switch rejection {
-        case nil: return
-        // The producer retries, after a new login if its password has changed.
-        case .notReady, .loginEnded(.revoked): throw .notLeader(append.group)
-        default: throw .code(.topicAuthorizationFailed)
-        }
-    }
-
     private func validate(
-        _ records: RecordsPayload?,
+        _ records: ByteSlice?,
         for append: PendingAppend
     ) throws(ProduceError) {
-        guard let bytes = records?.joined else { throw .code(.invalidRecord) }
+        guard let bytes = records else { throw .code(.invalidRecord) }
         let rules = append.topic.settings.produceRules(version: append.version)
         if ImportEnvelope.isEnvelope(bytes) {
             let batch = try ImportAdmission.envelope(bytes, for: append.topic.settings)
@@ -165,7 +166,7 @@ final class PartitionAppender: RequestHandler {
     /// Continues a batch that has waited for the schema registry.
     private func release(_ validated: ValidatedBatch, for append: PendingAppend) {
         do throws(ProduceError) {
-            try readmit(append)
+            try append.readmit()
             try propose(validated, for: append)
         } catch {
             append.fail(error)
@@ -179,9 +180,11 @@ final class PartitionAppender: RequestHandler {
     ) throws(ProduceError) {
         let batch = validated.batch
         var append = append
-        if append.topic.topic.renameCount > 0, batch.header.producerID.number >= 0 {
+        if batch.header.producerID.number >= 0,
+            batch.header.baseSequence == 0 || append.topic.topic.renameCount > 0
+        {
             try append.announceRename(before: batch.header)
-            append.batchOfRenamedTopic = batch
+            append.batchToCompare = batch
         }
         context.counters.producedBytes &+= UInt64(validated.producedByteCount)
         context.counters.storedRecordBytes += batch.bytes.count
@@ -227,7 +230,7 @@ final class PartitionAppender: RequestHandler {
     private func finish(_ job: ValidationQueue.Job, _ outcomes: [ProducedBatch.Outcome]) {
         for (entry, outcome) in zip(job.entries, outcomes) {
             do throws(ProduceError) {
-                try readmit(entry.append)
+                try entry.append.readmit()
                 try checkSchemaIDs(outcome, for: entry.append)
             } catch {
                 entry.append.fail(error)

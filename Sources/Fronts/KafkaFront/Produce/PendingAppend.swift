@@ -94,14 +94,32 @@ struct PendingAppend {
     /// The number of replicas that must sync the batch, if a majority is not enough.
     let requiredReplicas: Int?
 
-    /// Set if the batch has a sequence number and its topic has been in the trash.
-    var batchOfRenamedTopic: RecordBatch?
+    /// Set if the batch may reuse a sequence number: it is 0, or the topic has been in the trash.
+    var batchToCompare: RecordBatch?
 
     var version: Int16 { request.options.call.version }
 
     func fail(_ error: ProduceError) {
         if !error.isRedirect { context.traffic.update(group) { $0.errors &+= 1 } }
         request.fail(slot, index: index, error, context)
+    }
+
+    /// Checks the leadership, the topic and the producer's ACLs again for a batch that has waited.
+    func readmit() throws(ProduceError) {
+        guard context.shard.status(group)?.isLeader == true else { throw .notLeader(group) }
+        let rejection = context.recheck(request.options.call) {
+            $0.authorize(.write, .topic(topic.name))
+        }
+        switch rejection {
+        case nil: break
+        // The producer retries, after a new login if its password has changed.
+        case .notReady, .loginEnded(.revoked): throw .notLeader(group)
+        default: throw .code(.topicAuthorizationFailed)
+        }
+        // After a deletion, it would pass for the start of the producer's new sequence.
+        guard let current = context.metadata.topics[topic.topic.id],
+            current.topic.renameCount <= topic.topic.renameCount
+        else { throw .notLeader(group) }
     }
 
     /// Proposes the command that appends the batch, and completes the partition with its outcome.
@@ -120,7 +138,7 @@ struct PendingAppend {
         }
         // Clients take this refusal for a success, but there is no original to compare the batch with.
         if case .streams(.partition(.failure(.duplicateSequence))) = result,
-            batchOfRenamedTopic != nil
+            batchToCompare != nil
         {
             return fail(.reusedSequence)
         }
@@ -132,10 +150,10 @@ struct PendingAppend {
             response.baseOffset = appended.baseOffset.number
             if topic.settings.stampsAppendTime { response.logAppendTimeMs = appended.maxTimestamp }
             if kind.isRecordImport { response.baseOffset = appended.lastOffset.next.number }
-            guard appended.isDuplicate, let batch = batchOfRenamedTopic else {
+            guard appended.isDuplicate, let batch = batchToCompare else {
                 return acknowledge(response)
             }
-            return confirm(batch, repeats: appended.baseOffset) { [response] in
+            return confirm(batch, repeats: appended) { [response] in
                 acknowledge(response)
             }
         case .success: response.errorCode = .unknownServerError
@@ -160,6 +178,10 @@ struct PendingAppend {
     }
 
     private func acknowledge(_ appended: ProduceResponse.Partition) {
+        if let header = batchToCompare?.header, header.baseSequence == 0 {
+            let connection = request.options.call.client.id
+            context.shard.partitions.didAcknowledge(first: header, on: connection, for: group)
+        }
         guard let count = requiredReplicas else { return request.complete(slot, with: appended) }
         let waiter = context.waiter { result in
             guard case .streams(.replicated) = result else {

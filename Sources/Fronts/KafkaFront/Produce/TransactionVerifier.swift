@@ -107,7 +107,12 @@ final class TransactionVerifier: RequestHandler {
         for (position, batch) in (held.removeValue(forKey: key) ?? []).enumerated() {
             account.add(-batch.bytes.count, for: batch.append.holder)
             if code == .none {
-                propose(batch)
+                do throws(ProduceError) {
+                    try batch.append.readmit()
+                    propose(batch)
+                } catch {
+                    batch.append.fail(error)
+                }
             } else {
                 if batch.append.version.addsPartitionsImplicitly {
                     shard.partitions.cancelReservation(of: key.producer, in: key.group)

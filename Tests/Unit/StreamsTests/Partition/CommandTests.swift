@@ -65,6 +65,7 @@ struct CommandTests {
         arguments: [
             [(1, 1_000, 1), (2, 1_000, 2), (0, 1_000, 0)],
             [(0, 2_000, 2), (0, 2_000, 2), (1, 1_000, 3)],
+            [(1, 2_000, 1), (2, 2_000, 2)],
             [(40, 2_000, 2), (41, 2_000, 3)],
         ] as [[(Int32, Int64, Int64)]]
     )
@@ -89,16 +90,25 @@ struct CommandTests {
         var (partition, renamed) = (Partition(), PartitionConfiguration())
         (renamed.renameCount, renamed.renamedAt) = (2, .zero)
         try partition.take(sequenced(0))
-        #expect(partition.knowsSequence(of: ProducerID(7)))
+        #expect(partition.knowsSequence(of: ProducerID(7), at: .zero))
         _ = partition.apply(.configure(renamed), epoch: LeaderEpoch(1), at: .zero)
         for sequence: Int32 in 0...1 {
-            #expect(!partition.knowsSequence(of: ProducerID(7)))
+            #expect(!partition.knowsSequence(of: ProducerID(7), at: .zero))
             let header = try RecordBatch(sequenced(sequence)).header
             #expect(partition.startsSequence(with: header) == (sequence == 1))
             try partition.take(sequenced(sequence))
         }
-        #expect(partition.knowsSequence(of: ProducerID(7)))
+        #expect(partition.knowsSequence(of: ProducerID(7), at: .zero))
         #expect(try partition.take(sequenced(0)) == 0)
+    }
+
+    @Test(arguments: [(599_999, true), (600_000, false)] as [(Int64, Bool)])
+    func aSequenceIsUnknownIfTheNextBatchExpiresIt(time: Int64, isKnown: Bool) throws {
+        var partition = Partition(PartitionConfiguration(producerExpirationMilliseconds: 1_000))
+        try partition.take(sequenced(0))
+        #expect(partition.knowsSequence(of: ProducerID(7), at: GroupTime(time)) == isKnown)
+        _ = partition.append(sequenced(2), epoch: LeaderEpoch(1), at: GroupTime(time))
+        #expect(partition.highWatermark == Offset(isKnown ? 1 : 2))
     }
 
     @Test func aRenameBelowLevel16ForgetsSequencesOnce() throws {
