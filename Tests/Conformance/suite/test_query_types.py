@@ -128,7 +128,24 @@ def test_numerals_in_keys_and_in_computed_text_are_not_sorted_as_text(query):
         assert query(f"SELECT max(CAST({x} AS REAL)), max(CAST({x} AS TEXT)) FROM t") == [[1500.5, "9"]]
     for sql in "SELECT max(key) FROM keys", "SELECT key FROM keys ORDER BY key":
         assert "numbers are stored as text" in outcome(query, sql), sql
-    assert query("SELECT max(trim('$' || key)), max(substr(key, 1, 1)) FROM t") == [["$9", "9"]]
+    assert query("SELECT max(trim('#' || key)), max(substr(key, 1, 1)) FROM t") == [["#9", "9"]]
+
+
+def test_formatted_numbers_are_not_sorted_as_text(cluster, query):
+    amounts = [["$9.00", "$100.00"], ["9", "1,500"], ["9,50 €", "1.500,00 €"], ["9%", "n/a", "-10%"]]
+    texts = [["1.9.0", "1.10.0"], ["10.0.0.9", "10.0.0.10"], ["9,1,2", "10,1,2"], ["$a", "$b"]]
+    create_topic(cluster, "prices", partitions=1)
+    rows = [{f"c{index}": cell} for index, column in enumerate(amounts + texts) for cell in column]
+    produce(cluster, "prices", [json.dumps(row).encode() for row in rows])
+    for index, column in enumerate(amounts + texts):
+        x = field(f"c{index}")
+        assert query(f"SELECT max(CAST({x} AS TEXT)), count(DISTINCT {x}) FROM prices") == [
+            [max(column), len(column)]
+        ]
+        for sql in f"SELECT max({x}) FROM prices", f"SELECT offset FROM prices ORDER BY {x}":
+            assert ("numbers are stored as text" in outcome(query, sql)) == (column in amounts), sql
+    assert "stored as text" in outcome(query, f"SELECT offset FROM prices WHERE {field('c0')} > '$50'")
+    assert query(f"SELECT max(CAST(replace({field('c0')}, '$', '') AS REAL)) FROM prices") == [[100]]
 
 
 def test_printf_reads_only_numbers_as_numbers(cluster):

@@ -38,7 +38,8 @@ enum Mistake: String, Comparable {
         case .textAndNumber:
             "CAST(value ->> 'amount' AS REAL) > 100 or CAST(strftime('%H', time) AS INTEGER) >= 9, "
                 + "or choose one type with: json_type(value, '$.amount') = 'integer' AND ..."
-        case .textOrder: "CAST(... AS REAL) for the order of numbers, or CAST(... AS TEXT)"
+        case .textOrder:
+            "CAST(... AS REAL) for the order of numbers, after replace(...) for any $ or comma, or CAST(... AS TEXT)"
         case .notANumber:
             "CAST(... AS REAL) around digits, and skip other text, as in: "
                 + "CAST(nullif(value ->> 'amount', '') AS REAL)"

@@ -136,7 +136,7 @@ final class TypeChecks {
         return switch (own.kind, other.kind) {
         case (.milliseconds, .seconds): hasReadMilliseconds ? .units : nil
         case (.digits(2), .digits(1)) where !own.isData && other.isConstant: .digits
-        case (.json, .word), (.json, .bound), (.json, .invalid): .json
+        case (.json, .word), (.json, .bound), (.json, .invalid), (.json, .amount): .json
         case (.time, .text) where other.isData: .otherText
         case (.clock, _) where own.isData || own.isConstant: nil
         default: own.kind.mistake(withFormat: other.kind, isOrdered: isOrdered)
@@ -149,6 +149,7 @@ final class TypeChecks {
         for operand in operands {
             switch operand.kind {
             case .digits(let count): widths.insert(count)
+            case .amount: widths.insert(0)
             case .word where !operands.contains(where: \.isConstant): continue
             default: return false
             }

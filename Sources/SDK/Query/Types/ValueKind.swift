@@ -17,6 +17,9 @@ enum ValueKind: Hashable {
     /// A number as text, with `count` digits before the point; 0 if it has a sign.
     case digits(count: Int)
 
+    /// A number with a currency, a percent sign or commas, such as `$9.00` or `1,500`.
+    case amount
+
     /// Text that is probably meant as a time, but is none.
     case invalid
 
@@ -88,6 +91,8 @@ enum ValueKind: Hashable {
                 .time
             } else if SQLValue(number: text) != nil {
                 .digits(count: text.array.prefix(while: \.isDecimalDigit).count)
+            } else if text.isAmount {
+                .amount
             } else if text.count >= 5, text.length(matching: TimeCollation.clockShape) == text.count
             {
                 .clock
@@ -132,6 +137,7 @@ enum ValueKind: Hashable {
         case (.time, .json): .json
         case (.time, .clock): .timeAndClock
         case (.time, .invalid), (.clock, .invalid), (.clock, .digits(count: 1)): .otherText
+        case (.time, .amount), (.clock, .amount): .otherText
         case (.time, .month): isOrdered ? nil : .timeAndMonth
         case (.time, .word), (.clock, .word): isOrdered ? .otherText : nil
         default: nil
@@ -149,6 +155,22 @@ enum Affinity {
 
 extension ByteSlice {
     fileprivate var startsAsJSON: Bool { count > 0 && "\"[{".utf8.contains(self[0]) }
+
+    /// Versions, addresses and lists are not amounts: their inner groups do not have three digits, or no comma.
+    fileprivate var isAmount: Bool {
+        guard array.allSatisfy({ $0 < UInt8(ascii: "A") || $0 >= 0x80 }) else { return false }
+        let isUnit: (Character) -> Bool = { $0.isCurrencySymbol || $0 == "%" }
+        let isAffix: (Character) -> Bool = { isUnit($0) || $0.isWhitespace || "+-()".contains($0) }
+        let whole: String = text
+        var number: Substring = whole.drop(while: isAffix)
+        while number.last.map(isAffix) == true { number.removeLast() }
+        let groups = number.split(omittingEmptySubsequences: false) {
+            $0 == "," || $0 == "." || $0.isWhitespace
+        }
+        return (whole.contains(where: isUnit) || number.contains(","))
+            && groups.allSatisfy { !$0.isEmpty && $0.utf8.allSatisfy(\.isDecimalDigit) }
+            && groups.dropFirst().dropLast().allSatisfy { $0.count == 3 }
+    }
 }
 
 extension SQLValue {
