@@ -191,6 +191,8 @@ extension Shard {
     public var isRecordMemoryFull: Bool { partitions.memory.isFull }
     public var diskPressure: DiskPressure { partitions.resources.diskPressure }
 
+    public var diskHeadroom: Int { partitions.resources.diskHeadroom }
+
     /// The bytes that a node must free to end its disk pressure; zero if that is not known.
     public func diskShortage(of member: NodeID) -> Int {
         member == node

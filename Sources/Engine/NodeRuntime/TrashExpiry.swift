@@ -22,6 +22,9 @@ struct TrashExpiry {
     private var ticksUntilDue = 0
     private var checksUntilSettled = 0
 
+    /// The newest group when this node first saw each item as the leader; later ones were created after it.
+    private var lastGroups: [TrashID: GroupID] = [:]
+
     init(pipeline: RequestPipeline) { self.pipeline = pipeline }
 
     mutating func tick(_ shard: Shard, wallClock: any WallClock) -> [RuntimeEvent] {
@@ -43,7 +46,14 @@ struct TrashExpiry {
         }.map { TrashPurge($0, .deadline) }
         if purges.isEmpty, checksUntilSettled <= 0 {
             let nodes = shard.livenessObservations
-            purges = TrashPressure(image, sizes: shard.controlPlane.loads.reportedSizes).purges(
+            lastGroups = Dictionary(
+                uniqueKeysWithValues: image.trash.items.map {
+                    ($0.id, lastGroups[$0.id] ?? image.lastGroup)
+                }
+            )
+            let sizes = shard.controlPlane.loads.reportedSizes
+            purges = TrashPressure(image, sizes: sizes, lastGroups: lastGroups).purges(
+                disk: (shard.node, shard.diskHeadroom),
                 fullNodes: nodes.full.map { ($0, shard.diskShortage(of: $0)) },
                 downNodes: nodes.down,
                 lacksMemory: { shard.keyspaces.memory?.isNearlyFull(for: $0) == true }

@@ -60,6 +60,9 @@ public final class NodeResources: Sendable {
         DiskPressure(rawValue: pressure.load(ordering: .relaxed)) ?? .normal
     }
 
+    /// The free bytes above the disk's reserve; negative inside it.
+    public var diskHeadroom: Int { diskReserve.headroom }
+
     /// The bytes that must be freed to end the disk pressure.
     public var diskShortage: Int { diskPressure == .normal ? 0 : diskReserve.shortage }
 

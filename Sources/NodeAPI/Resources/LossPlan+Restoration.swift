@@ -7,10 +7,11 @@ public import MartletKeyspaceModel
 extension LossPlan {
     /// The plan of restoring an item from the trash.
     ///
-    /// `names` is the result of the restore's dry run, and `readers` calls `KafkaGroups.readers(of:)`.
+    /// `names` is the result of the restore's dry run, `trash` lists all items, and `readers` calls `KafkaGroups.readers(of:)`.
     public init(
         restoring item: TrashSummary,
         as names: RestoreTrashResponse,
+        from trash: [TrashSummary],
         readers: (String) async throws -> [String]
     ) async {
         self.init("restore \(item.kind) \(item.label)")
@@ -30,7 +31,19 @@ extension LossPlan {
         if !item.isPaused {
             effects.append("retention resumes, and deletes any records that expired in the trash")
         }
-        guard !names.renamedExisting.isEmpty else { return }
+        let target = TenantName.split(item.name).map { "\($0.tenant)/\(names.name)" } ?? names.name
+        let wasReplaced = trash.contains {
+            $0.kind == item.kind && $0.name == target && ($0.id > item.id || target != item.name)
+        }
+        guard wasReplaced || !names.renamedExisting.isEmpty else { return }
+        // Such a consumer is invisible, and its offset is valid in both topics.
+        add(
+            .unknown,
+            "stored-offsets",
+            "consumers that assign partitions or store offsets themselves would keep their positions "
+                + "in the other \(names.name), and skip restored records",
+            fix: "stop any such consumers, and reset their offsets after the restore"
+        )
         // A Kafka connection sees only the groups of its own tenant.
         let groups = TenantName.split(item.name) == nil ? try? await readers(names.name) : nil
         guard groups != [] else { return }

@@ -13,7 +13,7 @@ from contextlib import closing, contextmanager, suppress
 import grpc
 import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
-from confluent_kafka.admin import AdminClient
+from confluent_kafka.admin import AdminClient, NewTopic
 from playwright.sync_api import expect
 
 from harness import PASSWORD, ROOT, USER, consume, create_topic, produce, rpc, run, wait_until
@@ -166,7 +166,7 @@ def test_a_consumer_of_the_recreated_topic_blocks_the_restore(tenants, name):
     api.post("apply", {"tenants": [{"name": "consuming", "topics": []}], "prune": True})
     create_topic(owner, name)
     produce(owner, name, [b"new"] * 10)
-    aside = ("--rename-existing", "recreated")
+    aside = ("--rename-existing", "recreated", "--accept", "stored-offsets")
     config = owner.kafka_config({"group.id": "billing", "auto.offset.reset": "earliest"})
     with closing(Consumer(config)) as consumer:
         consumer.subscribe([name])
@@ -174,11 +174,33 @@ def test_a_consumer_of_the_recreated_topic_blocks_the_restore(tenants, name):
         assert "consumers of billing" in owner.cli("trash", "restore", name, *aside, check=False).stderr
         unseen = tenants.admin.cli("trash", "restore", f"consuming/{name}", *aside, check=False)
         assert "--accept running-consumers" in unseen.stderr
-        assert (
-            api.status("POST", f"trash/{trash(owner)[name]['id']}/restore", {"rename_existing": "r"}) == 409
-        )
+        body = {"rename_existing": "r", "accept": ["stored-offsets"]}
+        assert api.status("POST", f"trash/{trash(owner)[name]['id']}/restore", body) == 409
     owner.cli("trash", "restore", name, *aside)
     assert committed_offset(owner, "billing", name) == 2
+
+
+@pytest.mark.parametrize("way", ["rename-existing", "deleted again", "as"])
+def test_a_topic_takes_the_name_of_another_only_with_consent(acme, name, way):
+    api, source = AdminAPI.of(acme), f"{name}-source" if way == "as" else name
+    produce(acme, create_topic(acme, source), [b"old"] * 3)
+    acme.cli("topic", "delete", source)
+    item = trash(acme)[source]["id"]
+    produce(acme, create_topic(acme, name), [b"new"] * 2)
+    if way != "rename-existing":
+        acme.cli("topic", "delete", name)
+    body, flags = {
+        "rename-existing": ({"rename_existing": f"{name}-aside"}, ["--rename-existing", f"{name}-aside"]),
+        "deleted again": ({}, []),
+        "as": ({"name": name}, ["--as", name]),
+    }[way]
+    restore = ("trash", "restore", f"{source}~{item}", *flags)
+    assert "--accept stored-offsets" in acme.cli(*restore, "--yes", check=False).stderr
+    assert api.status("POST", f"trash/{item}/restore", body) == 409
+    acme.cli(*restore, "--accept", "stored-offsets")
+    assert values(acme, name) == [b"old"] * 3
+    if way != "rename-existing":
+        acme.cli("trash", "purge", name, "--yes")
 
 
 @pytest.mark.long
@@ -273,7 +295,10 @@ def interrupt(way, tenants, owner, topic):
         return [topic]
     owner.cli("topic", "create", topic, "--partitions", "1", check=False)
     aside = f"{topic}-{time.monotonic_ns()}"
-    owner.cli("trash", "restore", topic, "--as" if way == "recreate" else "--rename-existing", aside)
+    flags = (
+        ("--as", aside) if way == "recreate" else ("--rename-existing", aside, "--accept", "stored-offsets")
+    )
+    owner.cli("trash", "restore", topic, *flags)
     return [topic, aside]
 
 
@@ -388,16 +413,41 @@ def was_purged(cluster, item, reason):
 
 
 @pytest.mark.long
-def test_a_storage_quota_purges_the_oldest_item(tenants):
-    owner = tenants.create_tenant("bounded")
-    tenants.admin.cli("quota", "set", "--tenant", "bounded", "storage=5MiB")
-    for topic in ("old", "second", "third", "latest", "live"):
-        produce(owner, create_topic(owner, topic), [os.urandom(500_000) for _ in range(4)])
-        if topic != "live":
-            owner.cli("topic", "delete", topic)
-    wait_until(lambda: was_purged(tenants.cluster, "bounded/old", "storage quota"), "the purge")
+def test_a_deletion_over_the_storage_quota_keeps_the_earlier_ones(tenants):
+    owner, records = tenants.create_tenant("bounded"), [os.urandom(500_000) for _ in range(4)]
+    for topic in ("first", "second", "live"):
+        produce(owner, create_topic(owner, topic), [b"small"] if topic == "live" else records)
+    tenants.admin.cli("quota", "set", "--tenant", "bounded", "storage=1MiB")
+    for topic in ("first", "second"):
+        owner.cli("topic", "delete", topic)
+    wait_until(lambda: trash(owner)["second"]["bytes"] > 1 << 20, "the sizes to be reported")
+    # Longer than the interval of the checks.
+    time.sleep(8)
     produce(owner, "live", [b"more"])
-    assert set(trash(owner)) == {"second", "third", "latest"}
+    owner.cli("trash", "restore", "first")
+    assert values(owner, "first") == records
+
+
+@pytest.mark.long
+def test_only_later_creations_displace_an_item_from_a_full_trash(make_cluster):
+    cluster, names = make_cluster(1), [f"t{number}" for number in range(1001)]
+    admin = AdminClient(cluster.kafka_config())
+
+    def create_and_delete():
+        for result in admin.create_topics([NewTopic(name, 1) for name in names]).values():
+            result.result(120)
+        for result in admin.delete_topics(names).values():
+            result.result(120)
+
+    def count():
+        return len(json.loads(cluster.cli("trash", "list", "-o", "json").stdout))
+
+    create_and_delete()
+    # Longer than the interval of the checks.
+    time.sleep(4)
+    assert count() == 1001
+    create_and_delete()
+    wait_until(lambda: was_purged(cluster, "t0~", "trash is full") and count() == 1001, "the purges")
 
 
 @pytest.mark.long

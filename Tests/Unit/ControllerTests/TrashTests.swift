@@ -84,12 +84,19 @@ struct TrashTests {
         full: [NodeID] = [],
         shortage: Int = 0,
         down: [NodeID] = [],
-        lacksMemory: Bool = false
+        lacksMemory: Bool = false,
+        freeBytes: Int = 0,
+        lastGroups: [TrashID: GroupID] = [:]
     ) -> [String] {
         let groups = image.topics.flatMap(\.partitions).map(\.group) + image.keyspaces.map(\.group)
         let sizes = Dictionary(uniqueKeysWithValues: groups.map { ($0, 100) })
-        return TrashPressure(image, sizes: sizes)
-            .purges(fullNodes: full.map { ($0, shortage) }, downNodes: down) {
+        let node = image.topics.first?.partitions[0].replicas[0] ?? NodeID(1)
+        return TrashPressure(image, sizes: sizes, lastGroups: lastGroups)
+            .purges(
+                disk: (node, freeBytes),
+                fullNodes: full.map { ($0, shortage) },
+                downNodes: down
+            ) {
                 lacksMemory && image.keyspace(of: $0) != nil
             }
             .map(\.item.storedName)
@@ -155,6 +162,7 @@ struct TrashTests {
         apply(.keyspaceCreated("e"))
         delete("e", .keyspace)
         #expect(purges() == ["acme/b~2"] && purges(lacksMemory: true) == ["e~5", "acme/b~2"])
+        #expect(purges(freeBytes: 400).isEmpty && purges(freeBytes: .max).isEmpty)
     }
 
     @Test mutating func aRemovalPurgesWhatItCannotRebuild() {
@@ -262,13 +270,17 @@ struct TrashTests {
 
     @Test mutating func aFullTrashRefusesTheDeletionUntilLevel16() {
         let limit = ControllerLimits.trashItemsOfTenantMax
+        var lastGroups: [TrashID: GroupID] = [:]
         for count in 0...limit {
             apply(.keyspaceCreated("a"))
+            lastGroups[TrashID(UInt64(count + 1))] = image.lastGroup
             delete("a", .keyspace, refusal: count == limit ? .trashFull(limit: limit) : nil)
         }
         register()
         delete("a", .keyspace)
-        #expect(purges() == ["a~1"])
+        #expect(purges(lastGroups: lastGroups) == ["a~1"])
+        // Had they all existed before the first deletion, none would displace another.
+        #expect(purges(lastGroups: lastGroups.mapValues { _ in image.lastGroup }).isEmpty)
     }
 
     @Test mutating func aTenantsTrashIsBoundByItsQuotaAndGoesWithIt() {

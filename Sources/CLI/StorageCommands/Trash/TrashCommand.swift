@@ -18,7 +18,7 @@ struct TrashCommand: AsyncParsableCommand {
             Examples:
               martlet cluster config set trash.retention.ms=3d
               martlet trash list
-              martlet trash restore orders --rename-existing orders-recreated
+              martlet trash restore orders --rename-existing orders-recreated --accept stored-offsets
             """,
         subcommands: [List.self, Restore.self, Purge.self]
     )
@@ -83,7 +83,8 @@ struct TrashCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient { client, _ in
-                let found = try await client.trash().item(item)
+                let trash = try await client.trash()
+                let found = try trash.item(item)
                 var request = RestoreTrashRequest(
                     id: found.id,
                     name: newName ?? "",
@@ -93,7 +94,12 @@ struct TrashCommand: AsyncParsableCommand {
                 var result = RestoreTrashResponse()
                 let isApproved = try await confirmation.approve {
                     result = try await client.call(.restoreTrash, request)
-                    return await LossPlan(restoring: found, as: result, readers: readers)
+                    return await LossPlan(
+                        restoring: found,
+                        as: result,
+                        from: trash.items,
+                        readers: readers
+                    )
                 }
                 request.dryRun = false
                 if isApproved { result = try await client.call(.restoreTrash, request) }

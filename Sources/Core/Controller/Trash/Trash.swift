@@ -225,7 +225,7 @@ extension MetadataImage {
 }
 
 extension Limits {
-    /// Items in one tenant's trash, beyond which the oldest are purged; its count quotas leave them out.
+    /// The later topics and keyspaces in a tenant's trash that displace an item; count quotas leave them out.
     public static let trashItemsOfTenantMax = 1_000
 
     /// A year, in milliseconds.

@@ -6,7 +6,7 @@ public struct TrashPurge: Sendable, Equatable {
     public enum Reason: String, Sendable {
         case deadline = "its time is up"
         case itemLimit = "the tenant's trash is full"
-        case storageQuota = "the tenant's trash is larger than its storage quota"
+        case storageQuota = "the tenant's trash exceeds its storage quota and the free disk space"
         case disk = "a node's disk is full"
         case memory = "a node's memory for keys is full"
         case creation = "a creation needs its place"
@@ -25,7 +25,8 @@ public struct TrashPurge: Sendable, Equatable {
 
 /// Chooses the items that leave the trash early, so that it blocks neither writes nor a removal (ADR 96).
 ///
-/// Every rule takes a tenant's oldest items first, and none that a pause protects.
+/// Every rule takes a tenant's oldest items first, and none that a pause protects. A deletion takes no
+/// space, so it does not displace an earlier one unless a disk is short.
 public struct TrashPressure {
     /// One round frees an eighth of a tenant's trash on a full node, which then measures again.
     private static let rounds = 8
@@ -35,19 +36,22 @@ public struct TrashPressure {
 
     private let image: MetadataImage
     private let sizes: [GroupID: Int]
+    private let lastGroups: [TrashID: GroupID]
 
     /// The items that no pause protects, oldest first.
     private let items: [TrashItem]
 
-    /// `sizes` has the reported bytes of groups.
-    public init(_ image: MetadataImage, sizes: [GroupID: Int]) {
+    /// `sizes` has the reported bytes of groups, and `lastGroups` the newest group when an item was first seen.
+    public init(_ image: MetadataImage, sizes: [GroupID: Int], lastGroups: [TrashID: GroupID]) {
         self.image = image
+        self.lastGroups = lastGroups
         self.sizes = sizes
         items = image.trash.items.filter { image.expiryPause(of: $0) == nil }
     }
 
     /// Each item at most once; `lacksMemory` tells whether a keyspace's tenant has used its share of a node.
     public func purges(
+        disk: (node: NodeID, freeBytes: Int),
         fullNodes: [(node: NodeID, shortage: Int)],
         downNodes: [NodeID],
         lacksMemory: (GroupID) -> Bool
@@ -57,7 +61,7 @@ public struct TrashPressure {
         for tenant in byTenant.keys.sorted() {
             let own = byTenant[tenant] ?? []
             purges += beyondItemLimit(own, of: tenant).map { TrashPurge($0, .itemLimit) }
-            purges += beyondQuota(own, of: tenant).map { TrashPurge($0, .storageQuota) }
+            purges += beyondQuota(own, of: tenant, disk).map { TrashPurge($0, .storageQuota) }
             purges += round(of: own, counting: lacksMemory).map { TrashPurge($0, .memory) }
         }
         for (node, shortage) in fullNodes {
@@ -67,17 +71,29 @@ public struct TrashPressure {
         return purges.filter { seen.insert($0.item.id).inserted }
     }
 
-    private func beyondItemLimit(_ own: [TrashItem], of id: TenantID) -> ArraySlice<TrashItem> {
-        let count = image.tenancy[id].map(image.trash.count(of:)) ?? 0
-        return own.prefix(max(0, count - Limits.trashItemsOfTenantMax))
+    /// The items after whose deletion a whole limit of others were both created and deleted.
+    private func beyondItemLimit(_ own: [TrashItem], of id: TenantID) -> [TrashItem] {
+        let limit = Limits.trashItemsOfTenantMax
+        guard own.count > limit, image.tenancy[id] != nil,
+            let first = own.compactMap({ image.groups(of: $0).first }).sorted().suffix(limit).first
+        else { return [] }
+        return own.filter { lastGroups[$0.id] ?? first < first }
     }
 
-    /// The latest deletion always stays, and the earlier ones may take as much as the quota.
-    private func beyondQuota(_ own: [TrashItem], of id: TenantID) -> [TrashItem] {
+    /// Keeps a tenant from filling the disks by writing and deleting; its latest deletion always stays.
+    ///
+    /// One node's disk stands for all, since the others report only a shortage.
+    private func beyondQuota(
+        _ own: [TrashItem],
+        of id: TenantID,
+        _ disk: (node: NodeID, freeBytes: Int)
+    ) -> [TrashItem] {
         guard let quota = image.tenancy[id]?.quotas[.storageBytes] else { return [] }
-        let earlier = Array(own.dropLast())
-        let used = bytes(of: earlier) { _ in true }
-        return oldest(earlier, freeing: used - Int(clamping: quota)) { _ in true }
+        let (earlier, isHeld) = (Array(own.dropLast()), { holds(disk.node, $0) })
+        let overQuota = bytes(of: earlier) { _ in true } - Int(clamping: quota)
+        // Each byte that is purged also adds to the free space.
+        let overDisk = (bytes(of: earlier, counting: isHeld) - max(0, disk.freeBytes)) / 2
+        return oldest(earlier, freeing: min(overQuota, overDisk), counting: isHeld)
     }
 
     /// The topics and keyspaces that a member which is down and leaving can never hand over.

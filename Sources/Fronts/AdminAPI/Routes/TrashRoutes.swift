@@ -73,12 +73,10 @@ enum TrashRoutes {
             dryRun: true
         )
         var result = try await client.perform(request)
-        guard
-            let item = try await client.perform(ListTrashRequest()).items.first(where: {
-                $0.id == id
-            })
+        let trash = try await client.perform(ListTrashRequest()).items
+        guard let item = trash.first(where: { $0.id == id })
         else { throw APIError(.notFound, "the trash has no item '\(id)'") }
-        var plan = await LossPlan(restoring: item, as: result) { topic in
+        var plan = await LossPlan(restoring: item, as: result, from: trash) { topic in
             try await client.withStreams { try await $0.groups.readers(of: topic) }
         }
         if try Consent(dryRun: body.dryRun, accept: body.accept).approve(&plan) {
