@@ -159,7 +159,7 @@ public final class CacheNode: Sendable {
 
     /// Forgets the keys, rules and counters of the tenants that have been deleted.
     ///
-    /// One in the trash keeps its write-back buffers, which are flushed once it is restored.
+    /// One in the trash keeps its write-back buffers, which a node that missed the flush may have filled.
     func retainTenants(in tenancy: Tenancy) {
         for shard in traffic { shard.retainTenants(in: tenancy) }
         state.withLock {

@@ -75,6 +75,9 @@ final class CacheState {
     var lostWrites = LostWrites()
     var earlyFlush = EarlyFlush()
 
+    /// Until when a tenant's writes are not delayed, because its keyspaces are about to be renamed.
+    var flushHolds: [TenantID: Instant] = [:]
+
     /// The keyspaces in which this node runs a `LeaseSweep` now.
     var sweptKeyspaces: Set<LeaseSweep.Target> = []
 
@@ -141,6 +144,7 @@ final class CacheState {
     func remove(_ tenant: TenantID) {
         setRules(nil, of: tenant)
         lastKnownRules[tenant] = nil
+        flushHolds[tenant] = nil
         locks.removeDoubts(of: tenant)
         scripts.flush(tenant)
         store.remove(tenant)

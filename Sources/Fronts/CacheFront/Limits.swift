@@ -15,6 +15,12 @@ enum Limits {
     /// How long a client that is no longer read may leave its replies unread, before it is disconnected.
     static let stallNanoseconds: UInt64 = 30_000_000_000
 
+    /// How long a node works on a `CacheQuery`; its sender waits for 4 s.
+    static let queryNanoseconds: UInt64 = 3_000_000_000
+
+    /// How long writes are committed at once after such a flush; it outlasts the proposal of the deletion.
+    static let flushHoldNanoseconds: UInt64 = 15_000_000_000
+
     /// Replies that are gathered before they are handed to the socket.
     static let outputBytes = 64 << 10
 

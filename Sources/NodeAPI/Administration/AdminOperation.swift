@@ -38,6 +38,7 @@ public struct Plan<Output> {
     /// Nil for a read, or for a change that is already in effect.
     var record: ClusterRecord?
     var conditions: [MetadataCondition] = []
+    var cacheCondition: CacheCondition?
     var isDryRun = false
     let subject: String
     let details: [String]

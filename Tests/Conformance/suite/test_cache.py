@@ -133,15 +133,23 @@ def test_redis_py_on_any_node(tenants, acme):
             first.execute_command(*words)
 
 
-def test_a_restored_tenant_has_its_unflushed_writes(tenants):
-    owner = tenants.create_tenant("undone")
-    cache_cli(owner, "prefix", "set", "back:", "--mode", "write-back", "--delay", "1m")
-    keys = [f"back:{number}" for number in range(5)]
+@pytest.mark.parametrize("steps", ["delete", "suspend delete", "suspend"])
+def test_a_tenants_write_back_keys_do_not_wait_for_its_return(tenants, steps):
+    tenant, keys = steps.replace(" ", "-"), [f"back:{number}" for number in range(30)]
+    owner, delay = tenants.create_tenant(tenant), "3s" if steps == "suspend" else "1m"
+    cache_cli(owner, "prefix", "set", "back:", "--mode", "write-back", "--delay", delay)
     set_each(client(owner), keys, "x")
-    for words in ("tenant", "delete"), ("trash", "restore"):
-        tenants.admin.cli(*words, "undone")
-        tenants.sync()
-    assert wait_until(lambda: client(owner).mget(keys), ignore=UNAVAILABLE) == [b"x"] * 5
+    for step in steps.split():
+        tenants.admin.cli("tenant", step, tenant)
+    nodes = tenants.cluster.running
+    wait_until(lambda: not any(node.metric("martlet_cache_unflushed_keys") for node in nodes), "a flush", 15)
+    if "delete" in steps:
+        tenants.admin.cli("trash", "restore", tenant)
+    if "suspend" in steps:
+        tenants.admin.cli("tenant", "resume", tenant)
+    tenants.sync()
+    assert [owner.etcd().get(key.encode()) for key in keys] == [b"x"] * 30
+    assert wait_until(lambda: client(owner).mget(keys), ignore=UNAVAILABLE) == [b"x"] * 30
 
 
 def test_databases_are_separate(tenants):

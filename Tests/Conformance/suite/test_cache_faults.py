@@ -271,9 +271,10 @@ def test_a_keyspace_that_goes_away(tenants):
         assert connection.call("SET", "x:brief", 1, "PX", 100) == ("+", b"OK")
         etcd = account.etcd(keyspace="extra")
         wait_until(lambda: etcd.get(b"x:brief") is None, "the lease to expire")
-        account.cli("keyspace", "drop", "extra", "--yes")
-        wait_until(lambda: connection.call("GET", "x:{a}")[0] == "-", "the cached value to go")
-        account.cli("keyspace", "create", "extra")
+        assert "backs the cache prefix" in account.cli("keyspace", "drop", "extra", check=False).stderr
+        for verb in ("create", "drop"):
+            account.cli("keyspace", verb, "empty")
+        account.cli("trash", "restore", "empty", "--as", "extra", "--rename-existing", "former")
         wait_until(lambda: connection.call("GET", "x:{a}") == ("$", b"-1"), "the new keyspace")
 
 

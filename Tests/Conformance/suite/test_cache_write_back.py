@@ -2,13 +2,13 @@
 
 import random
 import signal
-import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
 
 from harness import wait_until
+from harness.admin import AdminAPI
 from harness.cache import UNAVAILABLE, counted_losses, expect_losses, set_each
 from harness.system import run
 from test_cache_backed import back, caches, settle, start
@@ -102,20 +102,19 @@ def with_writes_that_cannot_be_flushed(cluster, count):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("remedy", ["force", "drop"])
+@pytest.mark.parametrize("remedy", ["force", "volatile"])
 def test_a_removal_waits_for_writes_that_cannot_be_flushed(make_cluster, remedy):
     cluster = start(make_cluster, 4)
     keys, node = with_writes_that_cannot_be_flushed(cluster, 100), cluster.nodes[3]
     removal = cluster.cli("cluster", "remove", node.name, "--yes", "--wait", "12s", check=False)
     assert removal.returncode == 124 and "write-back" in removal.stderr
     assert None not in read(cluster, keys)
-    if remedy == "drop":
-        cluster.cli("keyspace", "drop", "full", "--yes")
-        cluster.cli("trash", "purge", "full", "--yes")
+    if remedy == "volatile":
+        AdminAPI(f"http://{cluster.running[0].http}").status("DELETE", "cache/prefix", prefix="views:")
     else:
         cluster.cli("cluster", "remove", node.name, "--accept", "write-back-keys,offline-partitions")
     node.process.wait(60)
-    assert ("write-back keys" in node.log) == (remedy == "force")
+    assert "write-back keys" in node.log
 
 
 @pytest.mark.long
@@ -145,12 +144,6 @@ def backup(cluster, *words):
     run(cluster.binary, "backup", *words, "--endpoints", cluster.running[0].http)
 
 
-def recreate(cluster, name):
-    cluster.cli("keyspace", "drop", name, "--yes")
-    cluster.cli("keyspace", "create", name)
-    return None
-
-
 def restore(cluster, name, *flags):
     backup(cluster, "restore", "latest", "--keyspace", name, "--replace", "--yes", *flags)
     return b"backup"
@@ -160,9 +153,7 @@ def restore_without_a_gap(cluster, name):
     return restore(cluster, name, "--bump-revision", "1", "--mark-compacted")
 
 
-@pytest.mark.parametrize(
-    "replace", [recreate, restore, pytest.param(restore_without_a_gap, marks=pytest.mark.long)]
-)
+@pytest.mark.parametrize("replace", [restore, pytest.param(restore_without_a_gap, marks=pytest.mark.long)])
 def test_delayed_writes_do_not_reach_a_keyspace_that_has_replaced_theirs(single, replace):
     name, cache = replace.__name__.replace("_", "-"), caches(single)[0]
     stored, added, later = (f"{name}:{key}" for key in ("stored", "added", "later"))
@@ -181,17 +172,44 @@ def test_delayed_writes_do_not_reach_a_keyspace_that_has_replaced_theirs(single,
     assert counted_losses(single) == 0
 
 
+def test_a_keyspace_is_dropped_only_after_its_prefix(single):
+    api, keys = AdminAPI(f"http://{single.running[0].http}"), [f"drop:{number}" for number in range(5)]
+    single.cli("keyspace", "create", "dropped")
+    back(single, "drop:", "write-back", "dropped", delay_ms=60_000)
+    set_each(caches(single)[0], keys, "delayed")
+    for flag in ("--yes", "--dry-run"):
+        refusal = single.cli("keyspace", "drop", "dropped", flag, check=False)
+        assert refusal.returncode and "backs the cache prefix 'drop:'" in refusal.stderr
+    for query in ({}, {"dry_run": "true"}):
+        assert api.status("DELETE", "keyspaces/dropped", **query) == 409
+    api.delete("cache/prefix", prefix="drop:")
+    single.cli("keyspace", "drop", "dropped", "--yes")
+    single.cli("trash", "restore", "dropped")
+    assert [single.etcd(keyspace="dropped").get(key.encode()) for key in keys] == [b"delayed"] * 5
+
+
 @pytest.mark.long
-def test_delayed_writes_return_from_the_trash_with_their_keyspace(make_cluster):
-    cluster = start(make_cluster, 1)
-    cluster.cli("keyspace", "create", "dropped")
-    back(cluster, "views:", "write-back", "dropped", delay_ms=60_000)
-    assert caches(cluster)[0].set("views:a", "delayed")
-    cluster.cli("keyspace", "drop", "dropped", "--yes")
-    # The flush is tried every 250 ms, and nothing shows that it has failed.
-    time.sleep(2)
-    run(cluster.binary, "trash", "restore", "dropped", "--endpoints", cluster.running[0].http)
-    wait_until(lambda: cluster.etcd(keyspace="dropped").get(b"views:a") == b"delayed", "the flush", 30)
+def test_delayed_writes_stay_with_a_keyspace_that_a_restore_renames(make_cluster):
+    cluster, keys = start(make_cluster, 3), [f"views:{number}" for number in range(30)]
+    for verb in ("create", "drop", "create"):
+        cluster.cli("keyspace", verb, "pages")
+    back(cluster, "views:", "write-back", "pages", delay_ms=60_000)
+    set_each(caches(cluster)[0], keys, "delayed")
+    cluster.cli("trash", "restore", "pages", "--rename-existing", "newer")
+    assert [cluster.etcd(keyspace="newer").get(key.encode()) for key in keys] == [b"delayed"] * 30
+
+
+@pytest.mark.long
+def test_writes_that_cannot_be_flushed_block_a_deletion_until_they_are_given_up(make_cluster):
+    cluster = start(make_cluster, 3)
+    keys = with_writes_that_cannot_be_flushed(cluster, 30)
+    refusal = cluster.cli("keyspace", "drop", "__martlet_cache", "--yes", check=False)
+    assert "'views:' has write-back keys that are not flushed" in refusal.stderr
+    assert None not in read(cluster, keys)
+    AdminAPI(f"http://{cluster.running[0].http}").status("DELETE", "cache/prefix", prefix="views:")
+    expect_losses(cluster, len(keys))
+    for name in ("__martlet_cache", "full"):
+        cluster.cli("keyspace", "drop", name, "--yes")
 
 
 @pytest.mark.long

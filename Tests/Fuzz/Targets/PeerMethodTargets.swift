@@ -1,4 +1,6 @@
+import MartletAdministration
 import MartletBytes
+import MartletController
 import MartletEtcdFront
 import MartletKafkaWire
 import MartletModel
@@ -12,6 +14,7 @@ extension FuzzTarget {
         FuzzTarget("peer-methods", bytesPerByte: 128, samples: peerMethodSamples) { input, run in
             roundTrip(PeerCall<ImportQuery>.self, input, run)
             roundTrip(PeerCall<ReservationRequest>.self, input, run)
+            _ = run.decoding { try? PeerCall<CacheQuery>(decoding: input) }
             _ = run.decoding { try? PeerCall<StoreInventoryRequest>(decoding: input) }
             _ = run.decoding { try? PeerCall<QuorumQuery>(decoding: input) }
             _ = run.decoding { try? PeerCall<ConnectionQuery>(decoding: input) }
@@ -42,7 +45,10 @@ extension FuzzTarget {
             .request(id: 7, ReservationRequest(producer: ProducerID(3), groups: [GroupID(9)])),
             .response(id: 7, .init(isReserved: true)),
         ]
+        let caches: [PeerCall<CacheQuery>] = [
+            .request(id: 7, CacheQuery(.default, keyspace: "k")), .response(id: 7, .init(["p:"])),
+        ]
         let notes = stores.map(\.encoded) + imports.map(\.encoded) + quorums.map(\.encoded)
-        return notes + reservations.map(\.encoded)
+        return notes + reservations.map(\.encoded) + caches.map(\.encoded)
     }
 }

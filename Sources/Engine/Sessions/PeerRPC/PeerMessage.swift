@@ -11,6 +11,7 @@ public enum PeerMessageKind: UInt8, Sendable {
     case connections = 0x45
     case storeInventory = 0x47
     case producerReservation = 0x49
+    case cacheQuery = 0x4d
     case keyspaceForwarding = 0xe7
     case metering = 0xe8
     case diagnostics = 0xe9
@@ -26,7 +27,7 @@ public enum PeerMessageKind: UInt8, Sendable {
         guard !note.isEmpty else { return nil }
         switch note[0] {
         case 0x01...0x04: self = .transactions
-        case 0x41, 0x44, 0x46, 0x48, 0x4a: self.init(rawValue: note[0] - 1)
+        case 0x41, 0x44, 0x46, 0x48, 0x4a, 0x4e: self.init(rawValue: note[0] - 1)
         default: self.init(rawValue: note[0])
         }
     }

@@ -189,8 +189,12 @@ actor BackingWorker {
         guard round.jobs.contains(where: \.hasWrites) else { return true }
         let now = node.now().instant
         // A late joint commit would supersede a delayed write, while it fails after a committed one.
-        return doubts(about: round).isEmpty
+        return doubts(about: round).isEmpty && !isHeld
             && node.state.read { $0.earlyFlush.allowsDelay(at: now) }
+    }
+
+    private var isHeld: Bool {
+        node.state.read { $0.flushHolds[backing.tenant] }.map { node.now().instant < $0 } ?? false
     }
 
     /// Returns the jobs' results, or nil after a conflict.
@@ -235,8 +239,10 @@ actor BackingWorker {
         }
         var committed: Int64?
         if round.delaysWrites {
-            // A handover or a stop may have drained the buffer during the wait.
-            guard isFenced(round, by: currentTenures()) else { return rejected }
+            // A handover, a stop or a deletion may have drained the buffer during the wait.
+            guard isFenced(round, by: currentTenures()), outcome.writes.isEmpty || !isHeld else {
+                return rejected
+            }
             try delay(outcome.writes, of: round, readings)
         } else if !fence.allows(outcome.writes) {
             self.fence = try await calls.raiseFence(for: outcome.writes)

@@ -10,9 +10,13 @@ extension ListTrashRequest: AdminOperation {
     public var action: String { "ListTrash" }
 
     public func plan(in context: OperationContext) throws -> Plan<ListTrashResponse> {
-        if let dryRun { _ = try DryRun(dryRun).plan(in: context) }
+        let drop = try dryRun.map { try DryRun($0).plan(in: context) }
         let items = context.image.trash.items.compactMap(context.summary)
-        return Plan(ListTrashResponse(items: items, retentionMs: context.image.trashRetention ?? 0))
+        var plan = Plan(
+            ListTrashResponse(items: items, retentionMs: context.image.trashRetention ?? 0)
+        )
+        plan.cacheCondition = drop?.cacheCondition
+        return plan
     }
 }
 
@@ -62,14 +66,16 @@ extension RestoreTrashRequest: AdminOperation {
         let details = ["as \(target)"] + (aside.map { ["any other \(target) as \($0)"] } ?? [])
         let wasFree =
             aside.map { !context.image.contains(kind, named: tenant.qualify($0)) } ?? false
-        return Plan(record, item.subject, details) { [dryRun] image, _ in
+        let plan = Plan<RestoreTrashResponse>(record, item.subject, details) { [dryRun] image, _ in
             // A producer may have created the topic since this was planned.
             let isRenamed =
                 dryRun
                 ? isTaken : wasFree && image.contains(kind, named: tenant.qualify(aside ?? ""))
             return RestoreTrashResponse(name: target, renamedExisting: isRenamed ? aside ?? "" : "")
         }
-        .dryRun(dryRun)
+        // Write-back keys stay with the keyspace that is renamed.
+        guard kind == .keyspace, isTaken, !dryRun else { return plan.dryRun(dryRun) }
+        return plan.requiring(.flushed(tenant.id), of: tenant, in: context.image)
     }
 
     private func plan(

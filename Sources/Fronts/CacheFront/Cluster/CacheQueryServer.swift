@@ -1,0 +1,52 @@
+internal import MartletAdministration
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletModel
+internal import MartletSessions
+internal import MartletSystemKeyspaces
+
+extension CacheFront {
+    /// Answers the query that precedes the deletion of a keyspace or tenant, on the home shard.
+    func answer(_ query: CacheQuery, reply: @escaping (CacheQuery.Response) -> Void) {
+        let (node, post, number) = (node, router.poster, queryReplies.add(reply))
+        let work = Runtime.task {
+            let response = CacheQuery.Response(await node.prefixes(for: query))
+            post { $0.queryReplies.take(number)?(response) }
+        }
+        Runtime.task {
+            try? await Runtime.sleep(for: .nanoseconds(Limits.queryNanoseconds))
+            work.cancel()
+        }
+    }
+}
+
+/// The replies that wait for a task, which cannot hold them because they belong to the shard.
+struct QueryReplies {
+    typealias Reply = (CacheQuery.Response) -> Void
+
+    private var replies: [UInt64: Reply] = [:]
+    private var lastNumber: UInt64 = 0
+
+    mutating func add(_ reply: @escaping Reply) -> UInt64 {
+        lastNumber += 1
+        replies[lastNumber] = reply
+        return lastNumber
+    }
+
+    mutating func take(_ number: UInt64) -> Reply? { replies.removeValue(forKey: number) }
+}
+
+extension CacheNode {
+    fileprivate func prefixes(for query: CacheQuery) async -> [String]? {
+        if let keyspace = query.keyspace {
+            let snapshot = try? await views?.current(as: .maintenance(in: query.tenant), from: "")
+            return snapshot?.view.rules.filter { $0.keyspace == keyspace }.map(\.prefix)
+        }
+        let end = now().instant + Limits.flushHoldNanoseconds
+        state.withLock { $0.flushHolds[query.tenant] = end }
+        let own: [Backing] = backings.filter { $0.tenant == query.tenant }
+        await Backing.drain(own)
+        return own.first { $0.unflushedCount > 0 }.map { [$0.rule.prefix] } ?? []
+    }
+}
