@@ -1,3 +1,4 @@
+internal import MartletAdministration
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
@@ -28,6 +29,7 @@ public final class CacheFront: ProtocolFront {
     let view: Store
     var counters = Counters()
     var buffers: BudgetAccount
+    var queryReplies = QueryReplies()
 
     private(set) var isShuttingDown = false
     private var storage = StorageGauge()
@@ -63,6 +65,7 @@ public final class CacheFront: ProtocolFront {
         durable = DurableService(context, node: node, router: router)
         router.attach(self)
         context.shard.controlPlane.inbox.localNoteKinds.append(CacheMessage.kind.rawValue)
+        context.peers.serve(CacheQuery.self) { [unowned self] in answer($0, reply: $1) }
         context.peers.handle(CacheMessage.self) { [router] note, peer in
             switch note {
             case .link(let id, let message, let shard):
@@ -112,7 +115,10 @@ public final class CacheFront: ProtocolFront {
 
     public func finishShutdown() { for session in sessions.valuesByKey { session.close() } }
 
-    public func close() { durable.close() }
+    public func close() {
+        durable.close()
+        queryReplies = QueryReplies()
+    }
 
     public var traffic: TrafficTable { durable.traffic }
 

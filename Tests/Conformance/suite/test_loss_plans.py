@@ -122,6 +122,7 @@ def api(tenants):
         ("PATCH", "acls", {"add": [ACL]}),
         ("POST", "topics", {"name": "x"}),
         ("POST", "keyspaces", {"name": "x"}),
+        ("POST", "keyspaces", {"name": "unused"}),
         ("POST", "topics/x/messages", value),
         ("POST", "groups/x/offsets", {"topic": "x", "to": "start"}),
         ("POST", "queues/q/offsets", {"topic": "x", "to": "start"}),
@@ -175,6 +176,8 @@ def test_a_dry_run_needs_permission_and_changes_nothing(tenants, api, route):
         body = body | {"dry_run": True}
     names = {kind: next(iter(before[kind])) for kind in ("nodes", "backups")}
     names |= {"queues": "q", "trash": before["trash"]["deleted"]}
+    if route == "DELETE keyspaces/{name}":
+        names["keyspaces"] = "unused"
     path = re.sub(r"{\w+}", names.get(path.split("/")[0], "x"), path)
     if path == "restores":
         body["backup"] = names["backups"]

@@ -97,7 +97,7 @@ let limitTables: [String: String] = [
     "tenants": """
     tenants | \(n: MartletController.Limits.tenantsMax), with \(n: MartletController.Limits.adminsOfTenantMax) admins each (tested with 10,000 tenants) | rejected
     cluster users | \(n: MartletController.Limits.usersMax), with names of \(bytes: MartletController.Limits.userNameBytesMax) (not tested at scale) | rejected
-    items in the [trash](../operations/trash.md) | \(n: MartletController.Limits.trashItemsOfTenantMax) per tenant | the oldest are purged
+    items in the [trash](../operations/trash.md) | \(n: MartletController.Limits.trashItemsOfTenantMax) per tenant | those deleted before all of them were created are purged
     users with their own quotas | \(n: MartletController.Limits.userQuotasOfTenantMax) per tenant | POLICY_VIOLATION
     ACLs | \(n: MartletController.Limits.aclsOfTenantMax) per tenant, \(n: MartletController.Limits.aclsMax) per cluster, \(n: MartletController.Limits.aclsPerChangeMax) per request (tested with 10,000) | POLICY_VIOLATION
     comparisons by a DeleteAcls with more than \(n: AdminLimits.replicatedFiltersMax) filters | \(n: AdminLimits.aclComparisonsMax) | POLICY_VIOLATION

@@ -149,19 +149,15 @@ struct ManagedTenant {
                 throw APIError(error, in: planned.change)
             }
         }
-        try await checkUnchangedPrefixes(besides: changes.map(\.change))
-    }
-
-    /// Rejects the deletion of a keyspace that would still back a prefix.
-    private func checkUnchangedPrefixes(besides changes: [Change]) async throws {
-        let dropped = changes.filter { $0.kind == .keyspace && $0.action == .delete }
-        guard !dropped.isEmpty, let cache else { return }
-        for prefix in try await cache.prefixes(of: name, for: caller) {
-            guard let drop = dropped.first(where: { $0.name == prefix.keyspace }),
-                !changes.contains(where: { $0.kind == .cachePrefix && $0.name == prefix.name })
-            else { continue }
-            let cause = "it backs the cache prefix '\(prefix.name)': prune or change that too"
-            throw APIError(APIError(.conflict, cause), in: drop)
+        let changed: [String] = changes.filter { $0.change.kind == .cachePrefix }.map(\.change.name)
+        for planned in changes {
+            guard case .dropKeyspace = planned.operation else { continue }
+            let drop = DropKeyspaceRequest(name: prefix + planned.change.name)
+            do {
+                try await caller.client.perform(DryRun(drop, after: changed))
+            } catch {
+                throw APIError(error, in: planned.change)
+            }
         }
     }
 

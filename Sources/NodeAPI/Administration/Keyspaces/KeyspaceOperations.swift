@@ -41,9 +41,20 @@ extension DropKeyspaceRequest: AdminOperation {
             try context.requireWritingAllCacheKeys(in: stored)
         }
         // A restore drops only what it has staged.
-        let record =
-            context.authority.identity.has(.restore) ? nil : context.trashRecord(.keyspace, stored)
-        return Plan(record ?? .keyspaceDropped(stored), "keyspace \(name)") { _, _ in }
+        let isStaged = context.authority.identity.has(.restore)
+        let record = isStaged ? nil : context.trashRecord(.keyspace, stored)
+        let plan = Plan<Void>(record ?? .keyspaceDropped(stored), "keyspace \(name)") { _, _ in }
+        let (image, local) = (context.image, TenantName.localName(of: stored))
+        guard !isStaged, local != KeyspaceName.ofDefault, image.keyspace(named: stored) != nil,
+            let tenant = image.tenancy.owner(of: stored)
+        else { return plan }
+        // This one holds the rules, so dropping it ends every prefix.
+        if local == SystemKeyspaceName.cache.rawValue {
+            return plan.requiring(.flushed(tenant.id), of: tenant, in: image)
+        }
+        guard !KeyspaceName.isSystem(local) else { return plan }
+        let unused = CacheCondition.unused(keyspace: local, of: tenant.id, ignoring: [])
+        return plan.requiring(unused, of: tenant, in: image)
     }
 }
 

@@ -30,10 +30,17 @@ extension OperationRunner {
         _ operation: Operation,
         completion: @escaping (Result<Operation.Output, OperationError>) -> Void
     ) {
-        perform(each: [operation]) {
+        let makePlan: (Operation, OperationContext) throws -> Plan<Operation.Output> = {
             try $0.plan(in: $1)
-        } completion: {
-            completion($0[0])
+        }
+        let first = plan([operation], makePlan)
+        guard let condition = try? first[0].get().cacheCondition else {
+            return perform([operation], planned: first, makePlan) { completion($0[0]) }
+        }
+        let isAdmin = (try? authority()).map { $0.isTenantAdmin || $0.isClusterAdmin } ?? false
+        condition.check(on: environment, isAdmin: isAdmin) { error in
+            if let error { return completion(.failure(error)) }
+            perform(each: [operation], plan: makePlan) { completion($0[0]) }
         }
     }
 
@@ -46,8 +53,16 @@ extension OperationRunner {
         plan: @escaping (Item, OperationContext) throws -> Plan<Output>,
         completion: @escaping ([Result<Output, OperationError>]) -> Void
     ) {
+        perform(items, planned: self.plan(items, plan), plan, completion: completion)
+    }
+
+    private func perform<Item, Output>(
+        _ items: [Item],
+        planned first: [Result<Plan<Output>, OperationError>],
+        _ plan: @escaping (Item, OperationContext) throws -> Plan<Output>,
+        completion: @escaping ([Result<Output, OperationError>]) -> Void
+    ) {
         let version = environment.shard.metadataVersion
-        let first = self.plan(items, plan)
         guard let topics else { return commit(first, completion) }
         topics.checkImports(endedBy: first.map { try? $0.get().record }) { errors in
             // The check may have waited for another node.

@@ -96,7 +96,9 @@ extension DeleteTenantRequest: AdminOperation {
             throw OperationError.needs(.safeDefaults, level: level)
         }
         let summary = TenantSummary(tenant, in: context.image)
-        return Plan(record, "tenant \(tenant.name)") { _, _ in summary }
+        let plan = Plan<TenantSummary>(record, "tenant \(tenant.name)") { _, _ in summary }
+        guard context.image.trashRetention != nil else { return plan }
+        return plan.requiring(.flushed(tenant.id), of: tenant, in: context.image)
     }
 }
 
