@@ -135,14 +135,17 @@ def test_redis_py_on_any_node(tenants, acme):
 
 @pytest.mark.parametrize("steps", ["delete", "suspend delete", "suspend"])
 def test_a_tenants_write_back_keys_do_not_wait_for_its_return(tenants, steps):
+    def unflushed():
+        return sum(node.metric("martlet_cache_unflushed_keys") for node in tenants.cluster.running)
+
+    others = unflushed()
     tenant, keys = steps.replace(" ", "-"), [f"back:{number}" for number in range(30)]
     owner, delay = tenants.create_tenant(tenant), "3s" if steps == "suspend" else "1m"
     cache_cli(owner, "prefix", "set", "back:", "--mode", "write-back", "--delay", delay)
     set_each(client(owner), keys, "x")
     for step in steps.split():
         tenants.admin.cli("tenant", step, tenant)
-    nodes = tenants.cluster.running
-    wait_until(lambda: not any(node.metric("martlet_cache_unflushed_keys") for node in nodes), "a flush", 15)
+    wait_until(lambda: unflushed() <= others, "a flush", 15)
     if "delete" in steps:
         tenants.admin.cli("trash", "restore", tenant)
     if "suspend" in steps:

@@ -32,14 +32,16 @@ enum CacheCondition {
                 $0 != own && !plane.monitor.isSilent($0)
             }
         }
-        node.peers.call(query, atEach: nodes, attempts: 2) { [ignored] responses in
+        node.peers.call(query, atEach: nodes, attempts: 2) { [nodes, ignored] responses in
             let lists: [[String]] = responses.compactMap { $0?.prefixes }
             let found = lists.joined().first { name in
                 !ignored.contains { $0.utf8.elementsEqual(name.utf8) }
             }
-            guard let found else {
-                return completion(lists.count == responses.count ? nil : unanswered)
+            // A member that has failed meanwhile has lost its buffers anyway.
+            let isComplete = zip(nodes, responses).allSatisfy {
+                $1?.prefixes != nil || $0 != own && plane.monitor.isSilent($0)
             }
+            guard let found else { return completion(isComplete ? nil : unanswered) }
             completion(failure(isAdmin ? "the cache prefix '\(found)'" : "a cache prefix"))
         }
     }
