@@ -22,7 +22,7 @@ public enum ClusterRecord: Sendable, Equatable {
 
     /// Removes a member at once, without tracking the handover of its replicas.
     ///
-    /// Clusters below `FeatureLevel.lifecycle` use it; others use `memberRemoval`.
+    /// Forced recoveries and older logs have it; operators use `memberRemoval`.
     case memberRemoved(NodeID)
 
     /// One step of removing a member. A removed ID is never used again.
@@ -174,11 +174,6 @@ public struct NodeRecord: Sendable, Equatable {
 
     /// All Kafka listeners of the node, in order; if empty, see `advertisedKafkaEndpoints`.
     public var kafkaEndpoints: [KafkaEndpoint] = []
-
-    /// Whether a node below feature level 6 wrote this copy of the record and dropped `kafkaEndpoints`.
-    ///
-    /// Replicas can differ in this until the node registers again.
-    public var hasLostKafkaEndpoints = false
 
     /// The replicas that the node's memory budget has room for; nil if its version does not say.
     public var replicaCapacity: Int?

@@ -8,12 +8,10 @@ extension Controller {
         _ policy: PlacementPolicy = PlacementPolicy(),
         hints: PlacementHints
     ) -> MetadataDelta {
-        // An older node rejects the name of a system keyspace, so all nodes do while there is one.
-        let isValid =
-            image.level ?? .first >= .services ? KeyspaceName.isUsable : KeyspaceName.isSound
+        let isValid = image.applies(.systemKeyspaces) ? KeyspaceName.isUsable : KeyspaceName.isSound
         let isPartition = DurablePartition(keyspaceName: TenantName.localName(of: name)) != nil
         guard image.isValid(storedName: name, isValid),
-            !isPartition || image.level ?? .first >= .scale
+            !isPartition || image.applies(.durablePartitions)
         else {
             return .refused(.nameMalformed(name))
         }

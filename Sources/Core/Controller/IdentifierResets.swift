@@ -41,7 +41,7 @@ extension MetadataImage {
     ///
     /// It is below 2^53, which JSON tools keep exact, and above the ranges of clusters without an identity.
     public var producerIDOrigin: Int64 {
-        guard level ?? .first >= .integrity, let identity else { return 0 }
+        guard let identity else { return 0 }
         return 1 << 52 + Int64(identity.stableHash % (1 << 51))
     }
 
@@ -57,6 +57,7 @@ extension MetadataImage {
     }
 
     mutating func noteDropped(keyspace name: String) {
+        guard applies(.identifierResets) else { return }
         clusterSettings = ClusterConfigChange(settings: resetSettings(for: [name]))
             .applied(to: clusterSettings)
     }
@@ -67,8 +68,7 @@ extension MetadataImage {
     }
 
     private func resetSettings(for keyspaces: [String]) -> [TopicSetting] {
-        guard level ?? .first >= .integrity else { return [] }
-        return SystemKeyspaceName.issuingIdentifiers.compactMap { name in
+        SystemKeyspaceName.issuingIdentifiers.compactMap { name in
             let owners = keyspaces.filter { TenantName.localName(of: $0) == name.rawValue }
                 .compactMap { tenancy.owner(of: $0)?.id }
             guard !owners.isEmpty else { return nil }

@@ -33,7 +33,7 @@ public enum KeyspaceName {
 
 /// The keyspaces in which a tenant's services keep their state (ADR 47).
 ///
-/// The names are not DNS labels, so no keyspace from before `FeatureLevel.services` has one.
+/// The names are not DNS labels, so no client's keyspace has one.
 public enum SystemKeyspaceName: String, Sendable, CaseIterable {
     case schemas = "__martlet_schemas"
     case flags = "__martlet_flags"

@@ -70,9 +70,9 @@ extension MetadataImage {
         }
     }
 
-    /// Whether a live member has yet to flush its delayed writes and leave the cache; older ones do not.
+    /// Whether a live member has yet to flush its delayed writes and leave the cache.
     fileprivate func awaitsCacheHandover(by node: NodeID, down: [NodeID]) -> Bool {
-        level ?? .first >= .scale && cache.members.contains(node) && !down.contains(node)
+        applies(.cacheHandover) && cache.members.contains(node) && !down.contains(node)
     }
 
     private func hasMajority(_ nodes: [NodeID], down: [NodeID]) -> Bool {

@@ -9,7 +9,7 @@ public struct MetadataImage: Sendable, Equatable {
 
     private(set) var keyspaceTable = KeyspaceTable()
 
-    /// Nil until the first record of `FeatureLevel.balancing`.
+    /// Nil until the first placement record.
     public internal(set) var placement: PlacementState?
 
     /// Sorted by ID; none until the first leader has said who founded the cluster.

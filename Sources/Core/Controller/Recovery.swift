@@ -47,7 +47,7 @@ public enum InternalSetting {
 extension MetadataImage {
     /// The random name of this cluster's history, which a rebuilt or forced cluster does not share (ADR 61).
     ///
-    /// It is nil below `FeatureLevel.recovery`, and until the control leader has assigned it.
+    /// It is nil until the control leader has assigned it.
     public var identity: String? { clusterSetting(InternalSetting.identity) }
 
     /// Names a keyspace among those of all clusters, which never reuse a group.
@@ -102,7 +102,7 @@ extension ClusterRecord {
         .clusterConfigured(ClusterConfigChange(removed: [InternalSetting.identity]))
     }
 
-    /// Pauses a topic, which needs `FeatureLevel.recovery`, or the cluster.
+    /// Pauses a topic or the cluster.
     public static func deletionPaused(_ reason: String, topic: String?) -> ClusterRecord {
         let settings = [TopicSetting(name: InternalSetting.deletionPause, value: reason)]
         guard let topic else { return .clusterConfigured(ClusterConfigChange(settings: settings)) }

@@ -1,9 +1,8 @@
 public import MartletModel
 
 // A node holds only as many replicas as its memory has room for, and registers that number. The proposer of
-// a record copies the numbers into it. Every replica therefore reaches the same decision, even one whose
-// image lost a registration's newer fields to an older version, and concurrent creations are counted in log
-// order.
+// a record copies the numbers into it. Every replica therefore reaches the same decision, and concurrent
+// creations are counted in log order.
 
 /// The most replicas of partitions, coordinators and keyspaces that one node is to hold.
 public struct ReplicaCapacity: Sendable, Equatable {
@@ -55,8 +54,6 @@ extension MetadataImage {
     }
 
     /// Returns the record to propose so that the capacities that nodes have registered are enforced.
-    ///
-    /// The result needs `FeatureLevel.lifecycle` if it differs.
     public func addingCapacities(to record: ClusterRecord) -> ClusterRecord {
         let capacities = nodes.compactMap { node in
             node.replicaCapacity.map { ReplicaCapacity(node: node.id, replicas: $0) }
@@ -69,8 +66,7 @@ extension MetadataImage {
     public func preview(_ record: ClusterRecord) -> MetadataDelta {
         if let refusal = lookalikeRefusal(of: record) { return .refused(refusal) }
         var controller = Controller(image: self)
-        let isEnforced = level.map { $0 >= .lifecycle } ?? false
-        return controller.apply(isEnforced ? addingCapacities(to: record) : record)
+        return controller.apply(addingCapacities(to: record))
     }
 
     /// Returns the first node that has gained replicas since `former` and is above its capacity.

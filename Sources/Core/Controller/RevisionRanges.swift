@@ -12,12 +12,10 @@ public struct RevisionRanges {
     /// A hash of the tenant's name, because a tenant that is deleted and restored gets a new ID.
     private let key: UInt64
     private let last: Int64
-    private let isRecorded: Bool
 
     public init(of tenant: String, in image: MetadataImage) {
         key = tenant.stableHash
         last = Int64(IdentifierResets(image.clusterSetting(Self.setting)).counts[key] ?? 0)
-        isRecorded = image.level ?? .first >= .integrity
     }
 
     /// The distance from a backup's revision to the next free range; at least the length of a range.
@@ -28,7 +26,7 @@ public struct RevisionRanges {
     /// The records that keep later restores above a raised revision; none if the metadata does already.
     public func reserving(_ revision: Int64, plus bump: Int64) -> [ClusterRecord] {
         let range = UInt32(clamping: Self.range(from: revision + bump))
-        guard isRecorded, range > last else { return [] }
+        guard range > last else { return [] }
         var raised = IdentifierResets()
         raised.counts[key] = range
         let setting = TopicSetting(name: Self.setting, value: raised.text)

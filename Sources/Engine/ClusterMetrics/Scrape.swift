@@ -46,7 +46,7 @@ public struct Scrape: Sendable {
     public func requests(scrape: UInt64) -> EndOffsetRequests {
         let cluster = sample.cluster
         var groupsByNode: [NodeID: [GroupID]] = [:]
-        for partition in consumed where cluster.mayAskPeers {
+        for partition in consumed {
             let nodes = sample.replicas[partition.group]?.leader.map { [$0] } ?? partition.holders
             for node in nodes where node != cluster.node && !cluster.down.contains(node) {
                 groupsByNode[node, default: []].append(partition.group)

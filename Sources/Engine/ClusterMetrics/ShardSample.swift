@@ -72,9 +72,6 @@ public struct ClusterSample: Sendable {
 
     /// Whether clients must authenticate; also true while the metadata may be too old to tell.
     var isSecured = false
-
-    /// Whether the other nodes know `EndOffsetMessage`; older ones would count it as a bad request.
-    var mayAskPeers = false
 }
 
 extension ClusterSample {
@@ -84,13 +81,11 @@ extension ClusterSample {
         down = image.members.map(\.id).filter {
             $0 != shard.node && (shard.isDown($0) || !image.hasStarted($0))
         }
-        let state = shard.controlPlane.cluster
         isSecured =
             image.tenancy.requiresAuthentication
             || shard.keyspace(.defaultKeyspace)?.isGuarded == true
             || !shard.readiness.mayAnswer || !image.hasStarted(shard.node)
             || shard.readiness(of: .defaultKeyspace)?.mayAnswer == false
-        mayAskPeers = state.commonLevel >= .tenancy
         controlVoters = shard.members(.control)?.voters ?? []
     }
 }

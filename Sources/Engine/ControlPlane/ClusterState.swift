@@ -25,6 +25,7 @@ struct NodeKnowledge: Sendable, Equatable {
     var peers: [NodeID]
     var removedNodes: [NodeID] = []
     var commonLevel: FeatureLevel
+    var awaitsUpgrade = false
     var knowsAllNodes = false
     var startIndex = LogIndex.zero
     var isReplaying = true
@@ -82,8 +83,20 @@ public final class ClusterState {
     /// Former members that no longer belong to any group.
     public var removedNodes: [NodeID] { view.local.removedNodes }
 
-    /// The highest feature level that all known nodes support.
+    /// The highest feature level that all known nodes support; never below the previous release's.
     public var commonLevel: FeatureLevel { view.local.commonLevel }
+
+    /// Whether a member is registered below the previous release's level, which holds back all commands.
+    public var awaitsUpgrade: Bool { view.local.awaitsUpgrade }
+
+    /// Whether peers may run an earlier release: only while the cluster may be at the previous one's level.
+    ///
+    /// The handshake cannot tell 0.2 from the releases before it, so the registered levels do.
+    public var acceptsEarlierReleases: Bool {
+        // The start of the log has the levels from before earlier upgrades.
+        if awaitsUpgrade { return isReplaying && !hasAppliedKnownCommits }
+        return commonLevel == .previousRelease || image.takes(.previousRelease, of: nil)
+    }
 
     /// Whether this node knows every node that had registered when it started.
     public var knowsAllNodes: Bool { view.local.knowsAllNodes }

@@ -1,48 +1,28 @@
 public import MartletController
 public import MartletReplication
 
-/// The feature level that introduced each command kind of a node's state machines.
+/// The command kinds of a node's state machines, and the feature level that each needs.
 public struct CommandCatalog: Sendable {
     private var levels = [FeatureLevel?](repeating: nil, count: CommandKind.count)
 
     /// A catalog of the control group's commands.
     public init() {
-        add(
-            [
-                .registerNode, .createKeyspace, .dropKeyspace, .foundMembers, .addMember,
-                .promoteMember, .removeMember, .updateMember,
-            ],
-            since: .first
-        )
-        add(
-            [
-                .createTopic, .dropTopic, .addPartitions, .configureTopic, .foundCoordinators,
-                .movePartition, .concludeMove, .wantLeaders, .changeUser, .dropUser,
-            ],
-            since: .streams
-        )
-        add([.createPlacedTopic, .addPlacedPartitions, .throttleCopies], since: .placement)
-        add(
-            [.advanceRemoval, .withLiveness, .withCapacities, .configureGroup, .configureCluster],
-            since: .lifecycle
-        )
-        add(
-            [
-                .locateNode, .drainMember, .createPlacedKeyspace, .setKeyspacePolicy, .startMoves,
-                .chooseControlVoters,
-            ],
-            since: .balancing
-        )
-        add([.deleteOwner], since: .safeDefaults)
-        add([.changeTenancy], since: .tenancy)
-        add([.changeCache], since: .services)
-        add([.changeTenantAccess], since: .isolation)
-        add([.configureVoters, .changeTrash], since: .integrity)
-        add([.withConditions], since: .valueFiles)
-        add([.trashTenant], since: .safeDefaults)
+        add([
+            .registerNode, .createKeyspace, .dropKeyspace, .foundMembers, .addMember,
+            .promoteMember,
+            .removeMember, .updateMember, .createTopic, .dropTopic, .addPartitions, .configureTopic,
+            .foundCoordinators, .movePartition, .concludeMove, .wantLeaders, .changeUser, .dropUser,
+            .createPlacedTopic, .addPlacedPartitions, .throttleCopies, .advanceRemoval,
+            .withLiveness,
+            .withCapacities, .configureGroup, .configureCluster, .locateNode, .drainMember,
+            .createPlacedKeyspace, .setKeyspacePolicy, .startMoves, .chooseControlVoters,
+            .changeTenancy, .changeCache, .changeTenantAccess, .configureVoters, .changeTrash,
+            .withConditions,
+        ])
+        add([.deleteOwner, .trashTenant], since: .safeDefaults)
     }
 
-    public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel) {
+    public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel = .previousRelease) {
         for kind in kinds {
             precondition(self[kind] == nil, "\(kind) is already registered")
             levels[Int(kind.rawValue)] = level

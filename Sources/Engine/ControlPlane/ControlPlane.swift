@@ -132,7 +132,13 @@ public final class ControlPlane {
             level: start.level
         )
         loads = LoadTracker(engine, cluster: cluster, output: output)
-        upgrade = UpgradeCoordinator(engine, cluster: cluster, monitor: monitor, level: start.level)
+        upgrade = UpgradeCoordinator(
+            engine,
+            cluster: cluster,
+            requests: requests,
+            monitor: monitor,
+            level: start.level
+        )
         balancer = PreferredLeaderBalancer(engine, cluster: cluster, monitor: monitor)
         publisher =
             cluster.isHome && start.map.count > 1 ? ViewPublisher(cluster, output: output) : nil
@@ -168,9 +174,6 @@ public final class ControlPlane {
     public func propose(_ record: ClusterRecord, for waiter: Waiter) {
         if let refusal = cluster.image.lookalikeRefusal(of: record) {
             return output.complete(waiter, with: MetadataDelta.refused(refusal))
-        }
-        guard cluster.commonLevel >= .lifecycle else {
-            return requests.propose(record, for: waiter)
         }
         if case .clusterConfigured(let change) = record,
             cluster.image.isVoterLimitChanged(by: change)
@@ -305,7 +308,6 @@ public final class ControlPlane {
     }
 
     private func send(_ slept: SleepReport.Record, to candidate: NodeID) {
-        guard cluster.commonLevel >= .scale else { return }
         engine.peers.send(.note(SleptTimeNote(record: slept).encoded), to: candidate)
     }
 
@@ -315,7 +317,11 @@ public final class ControlPlane {
         engine.peers.removedNodes = cluster.removedNodes
         if cluster.membersVersion != membersVersion { membersChanged() }
         if cluster.peers != former.peers { peersChanged() }
-        if cluster.knowsAllNodes, !former.knowsAllNodes { features.releaseQueuedCommands() }
+        if cluster.knowsAllNodes != former.knowsAllNodes
+            || cluster.awaitsUpgrade != former.awaitsUpgrade
+        {
+            features.releaseQueuedCommands()
+        }
     }
 
     private func distribute(_ change: GroupChanges.Change) {
@@ -387,8 +393,6 @@ public final class ControlPlane {
 
 extension ControlPlane: ClusterPolicy {
     public func support(for payload: ByteSlice) -> CommandSupport { features.support(for: payload) }
-
-    public var supportsMemoryRefusal: Bool { cluster.commonLevel >= .valueFiles }
 
     public func canApply(_ payload: ByteSlice) -> Bool { features.canApply(payload) }
 

@@ -5,6 +5,11 @@ internal import MartletReplication
 
 /// Keeps commands out of the logs until every node can apply them (docs/design/upgrades.md).
 final class FeatureGate {
+    /// What a node needs in order to register; every release can apply these.
+    private static let registrationKinds: [CommandKind] = [
+        .foundMembers, .updateMember, .registerNode,
+    ]
+
     private let engine: ReplicationEngine
     private let cluster: ClusterState
     private let requests: ControlRequests
@@ -28,8 +33,10 @@ final class FeatureGate {
     }
 
     func support(for payload: ByteSlice) -> CommandSupport {
+        if cluster.awaitsUpgrade, !isRegistration(payload) { return .awaitingUpgrade }
         let level = level(of: payload)
-        guard cluster.knowsAllNodes else { return level > .first ? .undetermined : .supported }
+        guard level > .previousRelease else { return .supported }
+        guard cluster.knowsAllNodes else { return .undetermined }
         return level > cluster.commonLevel ? .unsupported : .supported
     }
 
@@ -39,7 +46,11 @@ final class FeatureGate {
     func update() {
         let image = cluster.image
         let level = image.level(amongPeers: cluster.peers)
-        cluster.local.commonLevel = min(level ?? ownLevel, ownLevel)
+        cluster.local.commonLevel = min(max(level ?? ownLevel, .previousRelease), ownLevel)
+        let awaitsUpgrade = image.awaitsUpgrade(on: engine.context.node)
+        if exchange(&cluster.local.awaitsUpgrade, with: awaitsUpgrade), !awaitsUpgrade {
+            releaseQueuedCommands()
+        }
         if !cluster.knowsAllNodes, image.haveAllStarted { learnAllNodes() }
     }
 
@@ -52,7 +63,7 @@ final class FeatureGate {
         requests.readControl { [unowned self] in if $0 == .readable { learnAllNodes() } }
     }
 
-    /// Resubmits the commands that waited for `knowsAllNodes`.
+    /// Resubmits the commands that waited for `knowsAllNodes`, or for the end of `awaitsUpgrade`.
     func releaseQueuedCommands() {
         for replica in engine.replicas where replica.openProposalCount > 0 {
             engine.replicas.touch(replica)
@@ -65,10 +76,13 @@ final class FeatureGate {
         releaseQueuedCommands()
     }
 
+    private func isRegistration(_ payload: ByteSlice) -> Bool {
+        !payload.isEmpty && Self.registrationKinds.contains(CommandHeader.kind(payload[0]))
+    }
+
     /// An unknown kind belongs to a level above the newest.
     private func level(of payload: ByteSlice) -> FeatureLevel {
-        guard !payload.isEmpty else { return .first }
-        let level = catalog[CommandHeader.kind(payload[0])] ?? FeatureLevel.newest.next
-        return CommandHeader.hasLogin(payload[0]) ? max(level, .access) : level
+        guard !payload.isEmpty else { return .previousRelease }
+        return catalog[CommandHeader.kind(payload[0])] ?? FeatureLevel.newest.next
     }
 }

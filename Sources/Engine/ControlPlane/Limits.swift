@@ -26,9 +26,6 @@ enum Limits {
     /// Consecutive reports from a leader that may be lost before its last one expires.
     static let reportsMissedMax = 3
 
-    /// The requests for a snapshot after which the peers are taken for an older version.
-    static let snapshotRequestsIgnoredMax = 10
-
     /// The interval between checks for groups whose preferred leader is another node.
     static let ticksBetweenLeaderBalancing: UInt64 = 40
 

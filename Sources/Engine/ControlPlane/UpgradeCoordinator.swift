@@ -2,6 +2,7 @@ internal import MartletBytes
 public import MartletController
 public import MartletModel
 internal import MartletPeerWire
+internal import MartletRaftCore
 internal import MartletReplication
 
 /// Holds this node's registered feature level during a rolling upgrade, and finalizes the upgrade.
@@ -9,9 +10,12 @@ internal import MartletReplication
 /// A node that holds keeps registering the level it had, so the cluster's level stays and older versions
 /// can return. The hold is not replicated, because those versions could not apply such a record. Once a
 /// node has registered a higher level, that is the level it holds. It runs on the home shard.
+///
+/// A cluster below the previous release's level has no way back, so nothing is held there.
 public final class UpgradeCoordinator {
     private let engine: ReplicationEngine
     private let cluster: ClusterState
+    private let requests: ControlRequests
     private let monitor: PeerMonitor
     private let ownLevel: FeatureLevel
 
@@ -27,11 +31,13 @@ public final class UpgradeCoordinator {
     init(
         _ engine: ReplicationEngine,
         cluster: ClusterState,
+        requests: ControlRequests,
         monitor: PeerMonitor,
         level: FeatureLevel
     ) {
         self.engine = engine
         self.cluster = cluster
+        self.requests = requests
         self.monitor = monitor
         ownLevel = level
     }
@@ -40,8 +46,10 @@ public final class UpgradeCoordinator {
     public var levelToRegister: FeatureLevel? {
         guard isHolding else { return ownLevel }
         guard cluster.knowsAllNodes, !cluster.isReplaying else { return nil }
+        guard !cluster.awaitsUpgrade else { return ownLevel }
         let image = cluster.image
-        return min(image.node(engine.context.node)?.level ?? image.level ?? ownLevel, ownLevel)
+        let held = image.node(engine.context.node)?.level ?? image.level ?? ownLevel
+        return min(max(held, .previousRelease), ownLevel)
     }
 
     /// The highest level that a node's version supports; nil if the node has never started.
@@ -81,11 +89,27 @@ public final class UpgradeCoordinator {
     func tick() {
         let tick = engine.context.tick
         guard tick.number % UInt64(Limits.ticksBetweenStatusNotes) == 0 else { return }
+        if cluster.awaitsUpgrade { return raiseAbsentMembers() }
         if isHolding, lowerNodes.contains(engine.context.node) {
             for peer in cluster.peers { send(.supportedLevel, to: peer) }
         }
         guard let end = finalizingUntil, tick <= end else { return }
         for node in lowerNodes { send(.finalizeLevel, to: node) }
+    }
+
+    /// On the control leader, registers this version's level for the members that missed a full-stop upgrade.
+    ///
+    /// They can return only with this release, because the others refuse earlier ones. The oldest go last, so
+    /// that the cluster does not pass through the previous release's level, at which it would accept them.
+    private func raiseAbsentMembers() {
+        guard let control = cluster.controlReplica, control.isLeader, control.raft.isSettled,
+            case let absent = lowerNodes, absent.allSatisfy(monitor.isDown)
+        else { return }
+        let records = absent.compactMap(cluster.image.node)
+        for var record in records.sorted(by: { ($0.level, $0.id) > ($1.level, $1.id) }) {
+            record.level = ownLevel
+            requests.propose(.nodeRegistered(record))
+        }
     }
 
     private var lowerNodes: [NodeID] {

@@ -13,29 +13,18 @@ struct MachineFactory {
     let registrations: [MachineRegistration]
     let output: EffectBuffer
 
-    /// The commands of all machine types, with the feature level that introduced each.
+    /// The commands of all machine types, with the feature level that each needs.
     static func catalog(with registrations: [MachineRegistration]) -> CommandCatalog {
         var catalog = CommandCatalog()
-        catalog.add(
-            [
-                .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
-                .expireLeases, .advanceTime, .alarm,
-            ],
-            since: .first
-        )
-        catalog.add([.changeAccess], since: .access)
-        catalog.add([.expireHistory], since: .history)
-        catalog.add([.largeTxn], since: .lifecycle)
-        catalog.add([.importRecords, .mirrorTxn], since: .dataMovement)
-        catalog.add([.importKeyspace], since: .dataMovement)
-        catalog.add([.append, .changePartition, .coordinate], since: .streams)
-        catalog.add([.changeRemoteLog], since: .dataMovement)
-        catalog.add([.changeShare, .coordinateShareGroup], since: .services)
-        catalog.add([.importHighRecords, .changeHighShare, .restoreKeyspace], since: .fencing)
-        catalog.add([.replaceKeyspace], since: .recovery)
-        catalog.add([.mirrorImport], since: .isolation)
-        catalog.add([.recordClock], since: .integrity)
-        catalog.add([.useValueFiles, .addRows, .changeRows], since: .valueFiles)
+        catalog.add([
+            .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
+            .expireLeases, .advanceTime, .alarm, .changeAccess, .expireHistory, .largeTxn,
+            .mirrorTxn,
+            .importKeyspace, .restoreKeyspace, .replaceKeyspace, .mirrorImport, .recordClock,
+            .useValueFiles, .addRows, .changeRows, .append, .changePartition, .importRecords,
+            .importHighRecords, .changeRemoteLog, .changeShare, .changeHighShare, .coordinate,
+            .coordinateShareGroup,
+        ])
         catalog.add([.revert], since: .safeDefaults)
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog

@@ -6,6 +6,9 @@ internal import MartletReplication
 
 /// What keeps a node from serving the control group and the `default` keyspace, in the order of a start.
 public enum StartupWait: Sendable, Equatable {
+    /// A member is registered below the previous release's feature level.
+    case upgrade
+
     /// A joining node has no log yet, and too few of the members that admitted it have answered.
     case admittingMembers
 
@@ -22,6 +25,8 @@ public enum StartupWait: Sendable, Equatable {
     /// What the node waits for, without addresses, so that anyone may be told.
     public var subject: String {
         switch self {
+        case .upgrade:
+            "the other nodes to be upgraded: the cluster is too old for a rolling upgrade"
         case .admittingMembers: "a majority of the members that this node was admitted with"
         case .diskConfirmation: "a majority of the voters to confirm this node's data directory"
         case .diskSpace: "free space for the journal"
@@ -37,6 +42,10 @@ public enum StartupWait: Sendable, Equatable {
     /// What an operator can do about it.
     public var fix: String {
         switch self {
+        case .upgrade:
+            "stop every node that runs an earlier release, and start it with this one; a majority is "
+                + "enough if the rest stay down. If they run 0.2, you can instead return this node to it, and "
+                + "finalize that upgrade first; see docs/operations/upgrade.md"
         case .admittingMembers:
             "\(Self.connect); if they have left the cluster since, remove this member, add it "
                 + "again, and start it with an empty --data-dir"
@@ -61,6 +70,7 @@ extension Shard {
     /// Nil if the node waits for nothing, or if this is not its home shard.
     public var startupWait: StartupWait? {
         guard let control = status(.control), let image = metadata else { return nil }
+        if controlPlane.cluster.awaitsUpgrade, !isStorageFull { return .upgrade }
         guard isJournalConfirmed else {
             let isJoining = members(.control)?.voters.isEmpty ?? true
             return isJoining && !control.isDamaged ? .admittingMembers : .diskConfirmation

@@ -51,7 +51,6 @@ struct ClockRecorder {
         let (now, proposals) = (service.engine.context.now, service.engine.proposals)
         changedAt = changedAt ?? now
         guard let writes = unchecked.take(), replica.isLeader, replica.raft.term == writes.term,
-            service.plane.cluster.commonLevel >= .integrity,
             let wallTime = service.wallClock?.milliseconds
         else { return }
         let offset = wallTime - replica.timestamp(at: now).number

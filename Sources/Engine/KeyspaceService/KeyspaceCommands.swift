@@ -31,7 +31,7 @@ extension CommandKind {
     /// Proposed by the leader: compacts history that is older than the node keeps.
     public static let expireHistory = CommandKind(12)
 
-    /// A `txn` beyond `TxnLimits.standard`, which nodes below feature level 6 would not apply.
+    /// A `txn` beyond `TxnLimits.standard`; older logs enforce those limits on a plain `txn`.
     public static let largeTxn = CommandKind(13)
 
     /// One step of filling an untouched keyspace from a snapshot.

@@ -333,7 +333,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     private func checkHistory(_ policy: HistoryPolicy, in replica: Replica) {
         let tick = service.engine.context.tick
         let due = nextHistoryCheck ?? policy.nextCheck(of: replica.id, from: tick)
-        if tick >= due, service.plane.cluster.knowsAllNodes { expireHistory(policy, in: replica) }
+        if tick >= due { expireHistory(policy, in: replica) }
         let isNeeded = policy.needsCheck(keyspace, history, isLeader: replica.isLeader)
         nextHistoryCheck = isNeeded ? policy.nextCheck(of: replica.id, from: tick.next) : nil
     }
@@ -526,7 +526,7 @@ extension KeyspaceMachine: FileBackedStateMachine, ErasableStateMachine {
     }
 
     private func movesToFiles(atSize byteCount: Int, _ replica: Replica) -> Bool {
-        guard byteCount >= service.filesFromBytes, service.allowsFiles else { return false }
+        guard byteCount >= service.filesFromBytes else { return false }
         // A service's view holds all values of its keyspace anyway.
         return service.plane.cluster.image.keyspace(of: replica.id).map {
             !KeyspaceName.isOfService(TenantName.localName(of: $0.name))

@@ -62,8 +62,6 @@ public final class KeyspaceService {
     let cache: ValueCache
     public private(set) lazy var repairs = ValueRepair(self)
 
-    /// Whether all nodes supported value files at the last tick.
-    private(set) var allowsFiles = false
     private(set) var isShortOfSpace = false
 
     /// The node's budget for keys; without one, they are not limited.
@@ -135,9 +133,7 @@ public final class KeyspaceService {
 
     /// Wakes the keyspaces whose deadlines a change in the cluster has moved; call it at each tick.
     public func followCluster() {
-        let cluster = plane.cluster
-        let maySleep =
-            cluster.knowsAllNodes && cluster.commonLevel >= .scale && engine.sleep.isSaved
+        let maySleep = engine.sleep.isSaved
         if exchange(&letsLeasesSleep, with: maySleep), !maySleep {
             engine.wakeLeaders { $0.machine.keepsTimeAsleep }
         }
@@ -203,11 +199,10 @@ public final class KeyspaceService {
         guard let host else { return }
         cache.tick(engine, host.ledger)
         repairs.tick()
-        let allows = plane.cluster.knowsAllNodes && plane.cluster.commonLevel >= .valueFiles
         let (size, tick) = (filesFromBytes, engine.context.tick.number)
         let isLowered = size < min(wokenFromBytes, settings.values.filesFromBytes)
         if isLowered || tick % Self.ticksBetweenSurveys == 0 { wokenFromBytes = size }
-        guard exchange(&allowsFiles, with: allows) != allows || isLowered else { return }
+        guard isLowered else { return }
         engine.wakeLeaders { machines[$0]?.needsFiles($0) == true }
     }
 

@@ -15,11 +15,7 @@ struct IdentityAssignment {
         let cluster = shard.controlPlane.cluster
         let image = cluster.image
         guard ticksUntilDue <= 0, image.identity == nil, image.isFounded, cluster.knowsAllNodes,
-            cluster.commonLevel >= .recovery, shard.status(.control)?.leader == shard.node,
-            // An older node that could still register would let a second proposal replace the first.
-            image.members.allSatisfy({
-                image.hasStarted($0.id) || !image.takes(.fencing, of: $0.id)
-            })
+            shard.status(.control)?.leader == shard.node
         else { return }
         ticksUntilDue = Self.ticksBetweenProposals
         // The top bit gives each half all of its 16 digits.

@@ -9,7 +9,7 @@ struct RegionRegistration {
     /// About a second, which is longer than an election and a commit take.
     private static let ticksBetweenProposals = 20
 
-    /// How long the first record waits for members that have never started, which may be too old for it.
+    /// How long the first record waits for members that have never started, so that placement begins with all.
     private static let ticksForUnstartedMembers = 600
 
     private let region: String
@@ -24,7 +24,7 @@ struct RegionRegistration {
         let image = cluster.image
         guard ticksUntilDue <= 0, image.region(of: shard.node) != region,
             image.hasStarted(shard.node),
-            cluster.knowsAllNodes, cluster.commonLevel >= .balancing, !cluster.isReplaying,
+            cluster.knowsAllNodes, !cluster.isReplaying,
             shard.status(.control)?.leader != nil
         else { return }
         waitedTicks += 1

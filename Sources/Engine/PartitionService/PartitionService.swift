@@ -171,11 +171,7 @@ public final class PartitionService {
         if hasMore { output.submit(.reclaim) }
     }
 
-    /// Whether no version that lacks segment format 2 can receive or open this node's segments.
-    var allowsReferences: Bool {
-        settings.referencedBytesMin != nil && plane.cluster.knowsAllNodes
-            && plane.cluster.commonLevel >= .isolation
-    }
+    var allowsReferences: Bool { settings.referencedBytesMin != nil }
 
     /// A snapshot or flush is durable, with these segments.
     ///

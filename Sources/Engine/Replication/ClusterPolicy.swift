@@ -7,9 +7,6 @@ public protocol ClusterPolicy: AnyObject {
     /// Whether every node can apply the command.
     func support(for payload: ByteSlice) -> CommandSupport
 
-    /// Whether every node can decode `ProposalRefusal.memoryFull`.
-    var supportsMemoryRefusal: Bool { get }
-
     /// Whether this node's version can apply the command.
     func canApply(_ payload: ByteSlice) -> Bool
 
@@ -47,13 +44,15 @@ public enum CommandSupport: Sendable {
     /// This node does not know all nodes' versions yet.
     case undetermined
 
+    /// The cluster is below the previous release's level, until all its members have registered again.
+    case awaitingUpgrade
+
     case unsupported
 }
 
 /// The policy of an engine without a control plane: fixed members, all of one version.
 final class FixedCluster: ClusterPolicy {
     func support(for payload: ByteSlice) -> CommandSupport { .supported }
-    var supportsMemoryRefusal: Bool { true }
     func canApply(_ payload: ByteSlice) -> Bool { true }
     func isSilent(_ node: NodeID) -> Bool { false }
 

@@ -11,7 +11,7 @@ final class StoreIdentity {
         /// The cluster has a namespace, but has uploaded nothing and chosen no store.
         case unused
 
-        /// The namespace was chosen below `FeatureLevel.recovery`; its node markers identify the store.
+        /// The namespace was chosen by a release without store IDs; its node markers identify the store.
         case inherited
         case assigned(String)
     }
@@ -32,8 +32,6 @@ final class StoreIdentity {
         return id == Self.unusedValue ? .unused : .assigned(id)
     }
 
-    private var isSupported: Bool { context.shard.metadata?.level ?? .first >= .recovery }
-
     /// Gives the cluster its namespace, if it has none.
     func chooseNamespace() {
         guard context.keys == nil, !isProposing else { return }
@@ -41,13 +39,13 @@ final class StoreIdentity {
         proposedNamespace = namespace
         let unused = TopicSetting(name: InternalSetting.remoteStoreID, value: Self.unusedValue)
         let name = ClusterConfigChange.remoteNamespaceSetting
-        propose([TopicSetting(name: name, value: namespace)] + (isSupported ? [unused] : []))
+        propose([TopicSetting(name: name, value: namespace), unused])
     }
 
     /// On the control leader, gives the store an ID if it has none; all nodes must share the store.
     func assign(_ keys: RemoteKeys) {
         if case .assigned = state { return }
-        guard !isProposing, isSupported, context.shard.servingTerm(.control) != nil else { return }
+        guard !isProposing, context.shard.servingTerm(.control) != nil else { return }
         isProposing = true
         let id = randomName()
         context.put(keys.identity(id), RemoteKeys.markerContent) { [self] result in

@@ -30,6 +30,14 @@ final class InboundConnectionState: Sendable {
     private let knownDirectories = Mutex<ClusterDirectories?>(nil)
     private let helloHandlers = Mutex<[NodeID: @Sendable () -> Void]>([:])
 
+    let acceptsEarlierReleases = Atomic(true)
+
+    /// The protocol versions that this node speaks at present.
+    var versions: ClosedRange<UInt16> {
+        acceptsEarlierReleases.load(ordering: .relaxed)
+            ? PeerHello.spokenVersions : PeerHello.versionsOfThisRelease
+    }
+
     /// Without them, peers are known by their IDs alone.
     var directories: ClusterDirectories? {
         get { knownDirectories.withLock { $0 } }

@@ -16,7 +16,7 @@ final class OutboundHandshakeHandler: ChannelInboundHandler {
         case awaitingAnswer(deadline: Scheduled<Void>)
 
         /// Becomes `closed` when the peer is silent or leaves.
-        case open(pings: RepeatedTask)
+        case open(answer: PeerHello, pings: RepeatedTask)
 
         case closed
     }
@@ -97,11 +97,18 @@ final class OutboundHandshakeHandler: ChannelInboundHandler {
         _ context: ChannelHandlerContext,
         _ deadline: Scheduled<Void>
     ) {
+        let answer: PeerHello
         do throws(PeerRefusal) {
-            guard let answer = try assembler.hello(from: &bytes) else { return }
+            guard let received = try assembler.hello(from: &bytes) else { return }
+            answer = received
             // This comes first, because the verdict "removed" stops the node.
             if let mismatch = certificateMismatch() { return close(context, mismatch) }
-            try answer.check(cluster: hello.cluster, own: hello.source, dialled: hello.target)
+            try answer.check(
+                cluster: hello.cluster,
+                own: hello.source,
+                dialled: hello.target,
+                speaking: link.versions
+            )
         } catch {
             if case .removedNode(_, let peer) = error {
                 var rest = ByteBuffer(bytes)
@@ -122,11 +129,16 @@ final class OutboundHandshakeHandler: ChannelInboundHandler {
             let (greeter, context) = bound.value
             greeter.ping(context)
         }
-        state = .open(pings: pings)
+        state = .open(answer: answer, pings: pings)
         link.opened(context.channel, offer: LaneOffer(bytes))
     }
 
     private func ping(_ context: ChannelHandlerContext) {
+        if case .open(let answer, _) = state,
+            let refusal = answer.versionRefusal(speaking: link.versions)
+        {
+            return close(context, "\(refusal)")
+        }
         guard NIODeadline.now() - lastHeard < timings.silence else {
             return close(context, "timed out waiting for a ping response")
         }
@@ -146,7 +158,7 @@ final class OutboundHandshakeHandler: ChannelInboundHandler {
     private func stopTimers() {
         switch state {
         case .awaitingAnswer(let deadline): deadline.cancel()
-        case .open(let pings): pings.cancel()
+        case .open(_, let pings): pings.cancel()
         case .closed: break
         }
     }

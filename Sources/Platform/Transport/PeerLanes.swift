@@ -4,7 +4,7 @@ internal import Synchronization
 
 /// Follows the answer to a hello, and invites the dialling node to open a connection for each shard.
 ///
-/// The connection that carries the offer is lane 0. Older versions ignore these bytes.
+/// The connection that carries the offer is lane 0.
 struct LaneOffer {
     /// The number of lanes, including lane 0.
     let count: UInt8

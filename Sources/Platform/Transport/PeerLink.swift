@@ -70,6 +70,8 @@ final class PeerLink: Sendable {
     /// Why the last attempt to connect failed; nil if it succeeded.
     var failure: String? { lastFailure.withLock { $0 } }
 
+    var versions: ClosedRange<UInt16> { office.versions }
+
     func start() { loop.execute { self.dial() } }
 
     func stop() -> EventLoopFuture<Void> {
@@ -175,7 +177,12 @@ final class PeerLink: Sendable {
             try $0.diallingHandler(hostname: peer.hostname)
         }
         if let session { try channel.pipeline.syncOperations.addHandler(session) }
-        let hello = PeerHello(cluster: settings.cluster, source: settings.own, target: peer.node)
+        let hello = PeerHello(
+            versions: versions,
+            cluster: settings.cluster,
+            source: settings.own,
+            target: peer.node
+        )
         let greeter = OutboundHandshakeHandler(hello: hello, link: self, timings: settings.timings)
         {
             self.settings.tls?.mismatch(of: session?.peerCertificate, with: hello.target)

@@ -21,7 +21,7 @@ final class PeerReceiver: ChannelInboundHandler {
         /// A node that is not a peer was accepted until its first heartbeat; nothing is delivered.
         case examining(NodeID)
 
-        case receiving(from: NodeID)
+        case receiving(PeerHello)
         case closed
     }
 
@@ -73,8 +73,12 @@ final class PeerReceiver: ChannelInboundHandler {
         var bytes = unwrapInboundIn(data).readableBytesView
         if case .awaitingHello = state { receiveHello(in: &bytes, context) }
         switch state {
-        case .receiving(let node), .examining(let node):
-            receiveFrames(in: &bytes, from: node, context)
+        case .receiving(let hello):
+            if let refusal = hello.versionRefusal(speaking: office.versions) {
+                return close(context, "\(refusal)")
+            }
+            receiveFrames(in: &bytes, from: hello.source, context)
+        case .examining(let node): receiveFrames(in: &bytes, from: node, context)
         case .awaitingHello, .answeringQuery, .closed: return
         }
     }
@@ -115,13 +119,18 @@ final class PeerReceiver: ChannelInboundHandler {
                 offered = office.offerLanes(to: hello.source, on: context.channel)
             }
             answer(hello, verdict, context)
-            try hello.check(cluster: office.cluster, own: office.own, dialled: nil)
+            try hello.check(
+                cluster: office.cluster,
+                own: office.own,
+                dialled: nil,
+                speaking: office.versions
+            )
             switch verdict {
             case .welcome: break
             case .unknown: throw .unknownNode(hello.source, to: office.own)
             case .removed: throw .removedNode(hello.source, by: office.own)
             }
-            state = .receiving(from: hello.source)
+            state = .receiving(hello)
             if let lane { return lane.siblings.assign(context.channel, to: lane.number) }
             office.assign(context.channel, to: hello.source)
             office.noteHello(from: hello.source)
@@ -176,6 +185,7 @@ final class PeerReceiver: ChannelInboundHandler {
         _ context: ChannelHandlerContext
     ) {
         let answer = PeerHello(
+            versions: verdict == .removed ? PeerHello.spokenVersions : office.versions,
             cluster: cluster ?? office.cluster,
             source: office.own,
             target: hello.source,
@@ -279,7 +289,10 @@ final class PeerReceiver: ChannelInboundHandler {
         case .answeringQuery:
             guard silence >= office.timings.silence else { return }
             close(context, "a joining node did not close its connection")
-        case .receiving(let node), .examining(let node):
+        case .receiving(let hello):
+            guard silence >= office.timings.silence else { return }
+            close(context, "timed out waiting for data from node \(hello.source.hex)")
+        case .examining(let node):
             guard silence >= office.timings.silence else { return }
             close(context, "timed out waiting for data from node \(node.hex)")
         case .closed:

@@ -57,6 +57,11 @@ public final class PeerTransport: Network, Sendable {
     /// Makes the transport ignore nodes of another cluster that has the same IDs.
     public func screenPeers(by directories: ClusterDirectories) { office.directories = directories }
 
+    /// Sets whether nodes of earlier releases may be peers; if not, their connections close within a ping.
+    public func setAcceptsEarlierReleases(_ accepts: Bool) {
+        office.acceptsEarlierReleases.store(accepts, ordering: .relaxed)
+    }
+
     /// These are the peers from now on, at these addresses; the node itself is none, whatever is said.
     ///
     /// Connections to and from others are closed. Of those in `removed` that dial nevertheless, each

@@ -10,9 +10,14 @@ public struct PeerHello: Sendable, Equatable {
     public static let byteCount = 36
 
     /// The protocols that this code speaks.
-    public static let spokenVersions: ClosedRange<UInt16> = 1...1
+    ///
+    /// Their frames are the same. Version 2 tells this release from those up to 0.2, which all speak 1.
+    public static let spokenVersions: ClosedRange<UInt16> = 1...2
 
-    /// Those that the sender speaks; frames are of the newest that both do.
+    /// What a node speaks while it refuses earlier releases.
+    public static let versionsOfThisRelease: ClosedRange<UInt16> = 2...2
+
+    /// Those that the sender speaks.
     public var versions: ClosedRange<UInt16>
     public var cluster: ClusterID
     public var source: NodeID
@@ -107,11 +112,10 @@ public struct PeerHello: Sendable, Equatable {
     public func check(
         cluster: ClusterID,
         own: NodeID,
-        dialled: NodeID?
+        dialled: NodeID?,
+        speaking ours: ClosedRange<UInt16> = spokenVersions
     ) throws(PeerRefusal) {
-        guard versions.overlaps(Self.spokenVersions) else {
-            throw .noCommonVersion(theirs: versions, ours: Self.spokenVersions)
-        }
+        if let refusal = versionRefusal(speaking: ours) { throw refusal }
         guard self.cluster == cluster else {
             throw .otherCluster(theirs: self.cluster, ours: cluster)
         }
@@ -122,6 +126,11 @@ public struct PeerHello: Sendable, Equatable {
         case .unknown: throw .unknownNode(own, to: source)
         case .removed: throw .removedNode(own, by: source)
         }
+    }
+
+    /// Nil if the sender speaks one of `ours`.
+    public func versionRefusal(speaking ours: ClosedRange<UInt16>) -> PeerRefusal? {
+        versions.overlaps(ours) ? nil : .noCommonVersion(theirs: versions, ours: ours)
     }
 
     private static let magic = [UInt8]("MRTL".utf8)

@@ -30,7 +30,7 @@ public enum PeerItem: Sendable, Equatable {
 
     /// Asks the leader from which index a linearizable read may be served.
     ///
-    /// With `isWitness`, the sender also accepts a `witnessedReadReply`. Older versions ignore that flag.
+    /// With `isWitness`, the sender also accepts a `witnessedReadReply`.
     case read(GroupID, sequence: UInt64, isWitness: Bool = false)
 
     /// No index if the asked node does not lead, or stopped leading before it was sure.
@@ -76,7 +76,6 @@ public enum ProposalRefusal: UInt8, Sendable, CaseIterable {
     /// The learner that is to be promoted has not caught up.
     case learnerNotReady = 4
 
-    /// From feature level 15; before it, `storageFull` stands for this too.
     case memoryFull = 5
 }
 

@@ -7,7 +7,7 @@ public enum PeerRefusal: Error, Sendable, Equatable {
 
     case damagedHello
 
-    /// One of them is to be upgraded, by way of a version that speaks both protocols.
+    /// The older of the two must be upgraded.
     case noCommonVersion(theirs: ClosedRange<UInt16>, ours: ClosedRange<UInt16>)
     case otherCluster(theirs: ClusterID, ours: ClusterID)
 
@@ -30,10 +30,13 @@ extension PeerRefusal: CustomStringConvertible {
                 + "both sides use TLS or neither does."
         case .damagedHello:
             "The peer's handshake was corrupted in transit."
+        case .noCommonVersion(let theirs, let ours) where theirs.upperBound < ours.lowerBound:
+            "The peer is too old: it runs Martlet 0.2 or earlier, which can be a peer only while the "
+                + "cluster is at 0.2's feature level, 15. Stop every such node and start it with this "
+                + "version; see docs/operations/upgrade.md."
         case .noCommonVersion(let theirs, let ours):
             "The peer supports protocol versions \(theirs.lowerBound) to \(theirs.upperBound), "
-                + "and this node \(ours.lowerBound) to \(ours.upperBound): upgrade "
-                + (theirs.lowerBound > ours.upperBound ? "this node." : "the peer.")
+                + "and this node \(ours.lowerBound) to \(ours.upperBound): upgrade this node."
         case .otherCluster(let theirs, let ours):
             "The peer belongs to cluster \(theirs.hex), but this node to cluster \(ours.hex): check the "
                 + "peer addresses and the data directory."

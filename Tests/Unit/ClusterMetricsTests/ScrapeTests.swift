@@ -16,7 +16,6 @@ private struct Scraper {
 
     /// Each topic has one partition, given by its group and its nodes.
     mutating func setTopics(_ topics: [(name: String, group: GroupID, nodes: [UInt64])]) {
-        sample.cluster.mayAskPeers = true
         sample.cluster.image = MetadataImage(
             members: (1...4).map { MemberRecord(id: NodeID($0), peerURLs: []) },
             topics: topics.map { name, group, nodes in
@@ -147,14 +146,6 @@ private struct Scraper {
         #expect(page[lag("g")] == "6" && page[stale] == "1")
         node.commit(.max, in: "a", by: ["g"])
         #expect(node.scrape()[lag("g")] == "0")
-    }
-
-    @Test func olderNodesAreNotAsked() {
-        var node = Scraper()
-        node.setTopics([("a", a, [2])])
-        node.commit(4, in: "a", by: ["g"])
-        node.sample.cluster.mayAskPeers = false
-        #expect(Scrape(node.sample, settings: node.settings).requests(scrape: 1).notes.isEmpty)
     }
 
     @Test func aPollEndsWithTheLastAnswerOrAfterItsTicks() {

@@ -39,7 +39,7 @@ import Testing
                 peerAddress: "",
                 clientURLs: [],
                 kafkaAddress: "k:1",
-                level: .balancing
+                level: FeatureLevel(7)
             )
             records += [.nodeRegistered(node), .nodeLocated(id, region: "eu")]
         }

@@ -73,7 +73,7 @@ struct TenancyCodecTests {
     ) throws {
         let (kind, body) = ClusterRecord.tenancyChanged(change).command
         #expect(try ClusterRecord(kind, decoding: body) == .tenancyChanged(change))
-        #expect(CommandCatalog()[kind] == .tenancy)
+        #expect(CommandCatalog()[kind] == .previousRelease)
         for count in 0..<body.count {
             #expect(throws: DecodeError.self) { try ClusterRecord(kind, decoding: body[0..<count]) }
         }
@@ -113,7 +113,7 @@ struct TenancyCodecTests {
         #expect(controller.image.tenancy == Tenancy())
         for change in changes {
             let (kind, body) = ClusterRecord.tenancyChanged(change).command
-            #expect(CommandCatalog()[kind] == .isolation)
+            #expect(CommandCatalog()[kind] == .previousRelease)
             _ = controller.apply(try ClusterRecord(kind, decoding: body))
         }
         let image = controller.image

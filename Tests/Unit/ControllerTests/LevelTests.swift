@@ -31,6 +31,24 @@ import Testing
         #expect(image([4, 4, 0]).takes(new, of: NodeID(3)))
     }
 
+    @Test func aFormerMemberHoldsTheLevelOnlyIfItCanStillBeAPeer() {
+        func level(withFormer former: FeatureLevel) -> FeatureLevel? {
+            let all = image([16, 16, 16])
+            let removed = [FormerMember(id: NodeID(9), level: former)]
+            return MetadataImage(nodes: all.nodes, members: all.members, removed: removed)
+                .level(amongPeers: [NodeID(9)])
+        }
+        #expect(level(withFormer: .previousRelease) == .previousRelease)
+        #expect(level(withFormer: FeatureLevel(13)) == FeatureLevel(16))
+    }
+
+    @Test(arguments: [(0, true), (9, false), (10, true)] as [(UInt8, Bool)])
+    func aSystemKeyspaceIsRejectedOnlyInAnOlderLog(level: UInt8, isCreated: Bool) {
+        var controller = Controller(image: image([level, 0, 0]))
+        _ = controller.apply(.keyspaceCreated("__martlet_flags"))
+        #expect((controller.image.keyspace(named: "__martlet_flags") != nil) == isCreated)
+    }
+
     /// Nobody can say yet what the cluster is to be.
     @Test func whileItBeginsAnyVersionIsTaken() {
         #expect(image([4, 0, 0]).takes(old, of: NodeID(3)))

@@ -53,7 +53,7 @@ import Testing
     }
 
     @Test mutating func aMemberStaysUntilItHasLeftTheCache() {
-        foundWithCache(at: .scale)
+        foundWithCache(at: .previousRelease)
         step(.begin, 1)
         step(.finish, 1)
         #expect(image.isLeaving(NodeID(1)))
@@ -64,7 +64,7 @@ import Testing
 
     @Test(arguments: [true, false])
     mutating func aMemberThatIsDownOrOlderNeedNotLeaveTheCache(isDown: Bool) {
-        foundWithCache(at: isDown ? .scale : .integrity)
+        foundWithCache(at: isDown ? .previousRelease : FeatureLevel(14))
         step(.begin, 1, down: isDown ? [1] : [])
         #expect(image.isRemoved(NodeID(1)))
     }

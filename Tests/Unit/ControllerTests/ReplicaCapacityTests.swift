@@ -13,13 +13,12 @@ import Testing
         for node: UInt64 in 1...3 { register(node, capacity: node == 1 ? 4 : 10) }
     }
 
-    private mutating func register(_ id: UInt64, capacity: Int?, level: FeatureLevel = .newest) {
+    private mutating func register(_ id: UInt64, capacity: Int?) {
         var node = NodeRecord(
             id: NodeID(id),
             name: "n\(id)",
             peerAddress: "",
-            clientURLs: [],
-            level: level
+            clientURLs: []
         )
         node.replicaCapacity = capacity
         _ = controller.apply(.nodeRegistered(node))
@@ -97,12 +96,10 @@ import Testing
         #expect(submit(.keyspaceCreated(KeyspaceName.ofDefault)) == nil)
     }
 
-    @Test mutating func aPreviewEnforcesCapacitiesOnlyOnceAllNodesDo() {
+    @Test mutating func aPreviewEnforcesCapacities() {
         func isRejected(_ delta: MetadataDelta) -> Bool {
             if case .refused = delta { true } else { false }
         }
         #expect(isRejected(controller.image.preview(topic(1, partitions: 5))))
-        register(3, capacity: nil, level: .placement)
-        #expect(!isRejected(controller.image.preview(topic(1, partitions: 5))))
     }
 }

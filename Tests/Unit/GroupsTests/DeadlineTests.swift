@@ -159,15 +159,6 @@ import Testing
         #expect(member.shard.awakeGroupCount == 0)
     }
 
-    @Test func leasesKeepTheirLeaderAwakeBelowTheFeatureLevel() {
-        let cluster = ShardCluster(nodes: 3, older: [1, 2, 3])
-        let leader = cluster.electLeader()
-        cluster.grant(7, ttl: 60, at: leader, as: 1)
-        cluster.tick(250)
-        #expect(cluster[leader].shard.awakeGroupCount == 1)
-        #expect(cluster.members.allSatisfy { $0.sleepReports.isEmpty })
-    }
-
     @Test(arguments: [HistoryRetention.period(nanoseconds: 10_000_000_000), .revisions(2)])
     func autoCompactionLeavesNoDeadlineBehind(retention: HistoryRetention) throws {
         var settings = ShardSettings()

@@ -121,8 +121,7 @@ import Testing
     }
 
     /// Nodes 5 to 8 stand for members that were lost for good after node 4 was admitted.
-    @Test(arguments: [FeatureLevel.newest, .recovery])
-    func aJoinerWhoseFirstPeersAreMostlyGoneAsksTheCurrentVoters(level: FeatureLevel) {
+    @Test func aJoinerWhoseFirstPeersAreMostlyGoneAsksTheCurrentVoters() {
         let watermarks = (1...8).map { DiskWatermark(incarnation: Incarnation($0 * 11), batch: 5) }
         let cluster = ShardCluster(nodes: 3, spares: 5, watermarks: watermarks)
         for node: UInt64 in 4...8 { cluster[node].isCutOff = true }
@@ -130,8 +129,7 @@ import Testing
         let members = (1...4).map { MemberRecord(id: NodeID($0), peerURLs: ["http://n\($0):1"]) }
         cluster[1].shard.propose(.membersFounded(Array(members.prefix(3))))
         cluster.tick(patience)
-        var record = NodeRecord(id: NodeID(1), name: "n1", peerAddress: "", clientURLs: [])
-        record.level = level
+        let record = NodeRecord(id: NodeID(1), name: "n1", peerAddress: "", clientURLs: [])
         cluster[1].shard.propose(.nodeRegistered(record))
         cluster[1].shard.propose(.memberAdded(members[3]))
         cluster.tick(patience)

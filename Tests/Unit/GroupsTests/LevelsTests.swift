@@ -10,17 +10,12 @@ import Testing
 
 /// Nodes of two versions in one cluster.
 @Suite struct LevelsTests {
-    private let orders = ClusterRecord.topicCreated(
-        TopicCreation(
-            name: "orders",
-            id: TopicID(high: 1, low: 1),
-            partitionCount: 1,
-            replicationFactor: 3
-        )
-    )
+    /// A command of the newest level.
+    private let news = ClusterRecord.ownerDeleted(.user("nobody"), at: 0)
+    private let old = FeatureLevel(13)
 
-    private func foundedCluster() -> ShardCluster {
-        let cluster = ShardCluster(nodes: 3, older: [3])
+    private func foundedCluster(older: [UInt64] = [3]) -> ShardCluster {
+        let cluster = ShardCluster(nodes: 3, older: older)
         let leader = cluster.electLeader()
         let members = cluster.nodes.map { MemberRecord(id: $0, peerURLs: ["http://n\($0):1"]) }
         cluster[leader].shard.propose(.membersFounded(members))
@@ -56,65 +51,110 @@ import Testing
         return cluster.answer(at: 1, to: request)
     }
 
+    /// The control group's answer is that the user does not exist.
+    private func isApplied(_ answer: String?) -> Bool { answer?.hasPrefix("refused") == true }
+
+    private func accepting(in cluster: ShardCluster) -> [Bool] {
+        cluster.members.map(\.shard.controlPlane.cluster.acceptsEarlierReleases)
+    }
+
+    /// New nodes on the data of a cluster with these levels.
+    private func restartedCluster(at levels: [FeatureLevel]) -> ShardCluster {
+        let cluster = foundedCluster(older: [])
+        for (node, level) in zip(cluster.nodes, levels).reversed() {
+            register(node.number, level, in: cluster)
+        }
+        return cluster
+    }
+
+    @Test func earlierReleasesArePeersOnlyAtThePreviousReleasesLevel() {
+        let cluster = foundedCluster(older: [])
+        #expect(accepting(in: cluster) == [true, true, true])
+        register(1, .newest, in: cluster)
+        #expect(accepting(in: cluster) == [true, true, true], "the other founders may be older")
+        register(3, .previousRelease, in: cluster)
+        register(2, .newest, in: cluster)
+        #expect(accepting(in: cluster) == [true, true, true])
+        register(3, .newest, in: cluster)
+        #expect(accepting(in: cluster) == [false, false, false])
+    }
+
+    @Test func anOlderClusterTakesOnlyRegistrationsUntilAllHaveRegisteredAgain() {
+        let cluster = restartedCluster(at: [old, old, old])
+        #expect(accepting(in: cluster) == [false, false, false])
+        #expect(cluster[1].shard.startupWait == .upgrade)
+        #expect(cluster[1].shard.controlPlane.cluster.commonLevel == .previousRelease)
+        for node: UInt64 in 1...2 { register(node, .newest, in: cluster) }
+        #expect(ask(cluster, .keyspaceCreated("orders"), as: 1) == "noLeader")
+        cluster.put("k", "v", at: 1, as: 2)
+        cluster.tick(5)
+        #expect(cluster.answer(at: 1, to: 2) == nil)
+        register(3, .newest, in: cluster)
+        #expect(cluster.value(of: "k", at: 3) == "v")
+        #expect(ask(cluster, .keyspaceCreated("orders"), as: 3)?.hasPrefix("keyspace") == true)
+        #expect(accepting(in: cluster) == [false, false, false])
+    }
+
+    /// It may be replaying the log of a cluster that has since been upgraded.
+    @Test func aNodeThatHasNotRegisteredRefusesNobody() {
+        let cluster = foundedCluster(older: [])
+        for node: UInt64 in 1...2 { register(node, old, in: cluster) }
+        #expect(accepting(in: cluster) == [false, false, true])
+    }
+
+    @Test func aMemberThatStaysDownDoesNotHoldBackAFullStopUpgrade() {
+        let cluster = restartedCluster(at: [old, old, old])
+        cluster[3].isCutOff = true
+        cluster.tick(200)
+        #expect(cluster[1].shard.metadata?.node(NodeID(3))?.level == old, "the live nodes go first")
+        for node: UInt64 in 1...2 { register(node, .newest, in: cluster) }
+        cluster.tick(100)
+        #expect(cluster[1].shard.metadata?.level == .newest)
+        #expect(isApplied(ask(cluster, news, as: 1)))
+        #expect(accepting(in: cluster) == [false, false, false])
+    }
+
+    @Test(arguments: [FeatureLevel(13), .previousRelease])
+    func onlyThePreviousReleasesLevelIsHeld(level: FeatureLevel) {
+        let cluster = restartedCluster(at: [.previousRelease, level, level])
+        defer { withExtendedLifetime(cluster) {} }
+        let coordinator = cluster[1].shard.controlPlane.upgrade
+        coordinator.isHolding = true
+        #expect(coordinator.levelToRegister == (level == old ? .newest : .previousRelease))
+    }
+
     @Test func whatAnOlderNodeDoesNotKnowIsRefusedUntilItIsUpgraded() {
         let cluster = foundedCluster()
-        register(3, .first, in: cluster)
+        register(3, .previousRelease, in: cluster)
         for node in 1...2 as ClosedRange<UInt64> { register(node, .newest, in: cluster) }
-        #expect(ask(cluster, orders, as: 1) == "olderNodes")
+        #expect(ask(cluster, news, as: 1) == "olderNodes")
         #expect(ask(cluster, .keyspaceCreated("orders"), as: 2)?.hasPrefix("keyspace") == true)
         #expect(cluster.members.allSatisfy { !$0.shard.isStopped })
         register(3, .newest, in: cluster)
-        #expect(ask(cluster, orders, as: 3)?.hasPrefix("topic") == true)
-    }
-
-    /// A level 5 node would fail such a transaction while the others apply it.
-    @Test(arguments: [1, 2] as [UInt64])
-    func aLargeTransactionWaitsForTheLastUpgrade(origin: UInt64) {
-        let cluster = ShardCluster(nodes: 3)
-        let members = cluster.nodes.map { MemberRecord(id: $0, peerURLs: ["http://n\($0):1"]) }
-        cluster[cluster.electLeader()].shard.propose(.membersFounded(members))
-        cluster.tick(20)
-        register(3, .placement, in: cluster)
-        for node in 1...2 as ClosedRange<UInt64> { register(node, .newest, in: cluster) }
-        let puts = (0..<200).map {
-            RequestOp(request: .requestPut(PutRequest(key: ByteSlice("k\($0)"), value: "v")))
-        }
-        func transact(as request: UInt64) -> String? {
-            let (body, waiter) = (
-                TxnRequest(success: puts).encoded, Waiter(client: 1, request: request)
-            )
-            cluster[origin].shard.propose(.largeTxn, body: body, to: .defaultKeyspace, for: waiter)
-            cluster.tick(5)
-            return cluster.answer(at: origin, to: request)
-        }
-        #expect(transact(as: 1) == "olderNodes")
-        #expect(cluster.value(of: "k199", at: origin) == nil)
-        register(3, .newest, in: cluster)
-        #expect(transact(as: 2) == "ok")
-        #expect(cluster.value(of: "k199", at: 3) == "v")
+        #expect(isApplied(ask(cluster, news, as: 3)))
     }
 
     /// Else one node that was started by mistake would take from all clients what they have.
     @Test func whoIsOlderThanAllOthersDoesNotLowerWhatTheClusterCanDo() {
         let cluster = foundedCluster()
         for node in 1...2 as ClosedRange<UInt64> { register(node, .newest, in: cluster) }
-        register(3, .first, in: cluster)
+        register(3, .previousRelease, in: cluster)
         #expect(cluster[1].shard.metadata?.node(NodeID(3)) == nil)
-        #expect(ask(cluster, orders, as: 1)?.hasPrefix("topic") == true)
+        #expect(isApplied(ask(cluster, news, as: 1)))
         #expect(cluster[3].shard.isStopped)
     }
 
     /// Who has just joined has heard of nobody yet, and forwards what an older node does not know.
     @Test func aLeaderDoesNotTakeWhatAnOlderNodeDoesNotKnow() {
         let cluster = foundedCluster()
-        register(3, .first, in: cluster)
+        register(3, .previousRelease, in: cluster)
         for node in 1...2 as ClosedRange<UInt64> { register(node, .newest, in: cluster) }
         let origin: UInt64 = cluster[1].shard.status(.control)?.isLeader == true ? 2 : 1
         cluster[origin].shard.controlPlane.cluster.local.commonLevel = .newest
-        cluster[origin].shard.propose(orders, for: Waiter(client: 1, request: 1))
+        cluster[origin].shard.propose(news, for: Waiter(client: 1, request: 1))
         cluster.tick(5)
         #expect(cluster.members.allSatisfy { !$0.shard.isStopped })
-        cluster[origin].shard.controlPlane.cluster.local.commonLevel = .first
+        cluster[origin].shard.controlPlane.cluster.local.commonLevel = .previousRelease
         cluster.tick(5)
         #expect(cluster.answer(at: origin, to: 1) == "olderNodes")
     }
@@ -122,24 +162,23 @@ import Testing
     /// Its groups have yet to let it go, and may need its vote for that.
     @Test func whoIsRemovedCountsUntilNoGroupHasIt() {
         let cluster = foundedCluster()
-        register(3, .first, in: cluster)
+        register(3, .previousRelease, in: cluster)
         for node in 1...2 as ClosedRange<UInt64> { register(node, .newest, in: cluster) }
         cluster[1].shard.propose(.memberRemoved(NodeID(3)))
         cluster.settle()
         #expect(cluster[1].shard.metadata?.isRemoved(NodeID(3)) == true)
-        let news = ClusterRecord.copiesThrottled(CopyThrottle(node: NodeID(0), bytesPerSecond: 1))
         cluster[1].shard.propose(news, for: Waiter(client: 1, request: 1))
         cluster.settle()
         #expect(cluster.members.allSatisfy { !$0.shard.isStopped })
         cluster.tick(40)
         #expect(cluster.answer(at: 1, to: 1) == "olderNodes")
-        #expect(ask(cluster, news, as: 2) == "copiesThrottled")
+        #expect(isApplied(ask(cluster, news, as: 2)))
     }
 
     /// Nobody knew its version; to skip the command would make its state another than the others'.
     @Test func aNodeStopsBeforeACommandThatItDoesNotKnow() throws {
         let cluster = foundedCluster()
-        #expect(ask(cluster, orders, as: 1)?.hasPrefix("topic") == true)
+        #expect(isApplied(ask(cluster, news, as: 1)))
         #expect(cluster[3].shard.isStopped)
         let index = try #require(
             cluster[3].facts.lazy.compactMap {
@@ -147,6 +186,5 @@ import Testing
             }.first
         )
         #expect(cluster[3].shard.status(.control)?.appliedIndex == index.previous)
-        #expect(cluster[3].shard.metadata?.topics.isEmpty == true)
     }
 }

@@ -135,7 +135,7 @@ final class ShardCluster {
         self.seeds = seeds
         shards = nodes.map { node in
             var settings = settings
-            if older.contains(node.number) { settings.level = .first }
+            if older.contains(node.number) { settings.level = .previousRelease }
             if let timing = timings[node.number] { settings.apply(timing) }
             let home = Member(
                 Shard(

@@ -17,7 +17,7 @@ final class CounterMachine: ReplicatedStateMachine {
     static let registration = MachineRegistration(
         group: .counter,
         commands: [.increment],
-        since: .first
+        since: .previousRelease
     ) { CounterMachine($0, reply: $1) }
 
     private(set) var value = 0

@@ -31,12 +31,6 @@ import Testing
         }
     }
 
-    @Test func anOlderClusterKeepsItsValuesInMemory() throws {
-        let cluster = try ValueCluster { $0.level = .integrity }
-        cluster.fill()
-        #expect(cluster.leader.machine.keyspace.valueLayout == nil)
-    }
-
     @Test func aValueThatWasReadStaysUntilNewerOnesDisplaceIt() throws {
         let cluster = try ValueCluster()
         cluster.fill()

@@ -103,11 +103,11 @@ import Testing
         #expect(throws: CLIError.self) { try join.kafkaAuthModes(from: [down], of: cluster) }
     }
 
-    @Test func olderNodesAreJoinedWithTheJoinFlag() throws {
+    @Test func aClusterOfTheFirstReleaseMustBeUpgradedBeforeItIsJoined() throws {
         let join = ClusterJoin(node: try etcdNode(pair), tls: nil)
         let replies: [ClusterJoin.Reply] = [(Address(host: "a", port: 1), .failure(.unsupported))]
         let error = #expect(throws: CLIError.self) { try join.admission(from: replies) }
-        #expect(error?.fix.contains("--join") == true)
+        #expect(error?.fix.contains("upgrade the cluster") == true)
     }
 
     @Test(arguments: [

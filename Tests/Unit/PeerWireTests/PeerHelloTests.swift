@@ -60,16 +60,18 @@ import Testing
         let heard = try PeerHello(decoding: newer.encoded)
         #expect(heard == newer)
         try heard.check(cluster: ClusterID(5), own: NodeID(2), dialled: nil)
-        newer.versions = 2...3
+        newer.versions = 3...4
         let refused = refusal {
             try PeerHello(decoding: newer.encoded)
                 .check(cluster: ClusterID(5), own: NodeID(2), dialled: nil)
         }
-        #expect(refused == .noCommonVersion(theirs: 2...3, ours: 1...1))
+        #expect(refused == .noCommonVersion(theirs: 3...4, ours: 1...2))
         #expect(refused?.description.hasSuffix("upgrade this node.") == true)
     }
 
     @Test func theFirstVersionsHelloIsUnderstood() throws {
+        var hello = hello
+        hello.versions = 1...1
         var bytes = hello.encoded.array
         bytes[31] = 0
         let checksum = CRC32C.of(ByteSlice(bytes)[0..<32])

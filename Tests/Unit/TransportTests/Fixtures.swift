@@ -113,7 +113,13 @@ func frame(of node: NodeID, number: UInt64, payloadBytes: Int) -> ByteSlice {
 }
 
 func hello(from source: NodeID, to target: NodeID, cluster: UInt64 = 7) -> ByteBuffer {
-    let hello = PeerHello(cluster: ClusterID(cluster), source: source, target: target)
+    // As releases up to 0.2 say it.
+    let hello = PeerHello(
+        versions: 1...1,
+        cluster: ClusterID(cluster),
+        source: source,
+        target: target
+    )
     return ByteBuffer(bytes: hello.encoded.array)
 }
 

@@ -37,6 +37,58 @@ import Testing
         try await two.stop()
     }
 
+    @Test(arguments: [true, false])
+    func anEarlierReleaseIsNotDialledOnceItIsTooOld(wasConnected: Bool) async throws {
+        let old = try await idlePeer(takesBytes: true)
+        var timings = PeerTimings()
+        timings.ping = .milliseconds(20)
+        let station = try await Station(first, peer: second, timings: timings)
+        let address = PeerAddress(
+            node: second,
+            host: "127.0.0.1",
+            port: old.localAddress?.port ?? 0
+        )
+        station.transport.setAcceptsEarlierReleases(wasConnected)
+        station.transport.connect(to: [address], removed: [])
+        if wasConnected { #expect(await station.inbox.fact(.connected(to: second))) }
+        station.transport.setAcceptsEarlierReleases(false)
+        #expect(await station.inbox.refusal(containing: "The peer is too old") != nil)
+        try await station.stop()
+        try await old.close()
+    }
+
+    @Test(arguments: [true, false])
+    func anEarlierReleaseIsNotHeardOnceItIsTooOld(wasConnected: Bool) async throws {
+        let station = try await Station(second, peer: first)
+        station.transport.setAcceptsEarlierReleases(wasConnected)
+        let old = try await client(of: station.port)
+        let sent = frame(of: first, number: 1, payloadBytes: 10)
+        var bytes = ByteBuffer()
+        bytes.writeFrame(ByteSlices(sent))
+        try await old.writeAndFlush(hello(from: first, to: second))
+        if wasConnected {
+            try await old.writeAndFlush(bytes)
+            #expect(await station.inbox.frame() == .frame(first, sent))
+            station.transport.setAcceptsEarlierReleases(false)
+            try await old.writeAndFlush(bytes)
+        }
+        #expect(await station.inbox.refusal(containing: "The peer is too old") != nil)
+        try await old.closeFuture.get()
+        try await station.stop()
+    }
+
+    @Test func thisReleaseIsAPeerWhileEarlierOnesAreRefused() async throws {
+        let receiver = try await Station(second, peer: first)
+        receiver.transport.setAcceptsEarlierReleases(false)
+        let sender = try await Station(first, peer: second, at: receiver.port)
+        #expect(await sender.inbox.fact(.connected(to: second)))
+        let sent = frame(of: first, number: 1, payloadBytes: 10)
+        sender.transport.send(ByteSlices(sent), to: second)
+        #expect(await receiver.inbox.frame() == .frame(first, sent))
+        try await sender.stop()
+        try await receiver.stop()
+    }
+
     @Test func framesOfManyThreadsAllArrive() async throws {
         let receiver = try await Station(second, peer: first)
         let sender = try await Station(first, peer: second, at: receiver.port)

@@ -45,7 +45,7 @@ public struct Revocation: Sendable, Equatable {
     public var keptUntil: Int64 { max(credential.expiresAt, revokedAt) + 86_400_000 }
 }
 
-/// A change that needs `FeatureLevel.isolation`.
+/// A change of a tenant's user groups or revocations.
 public enum TenantAccessChange: Sendable, Equatable {
     /// Replaces a group's members; a group without members is deleted.
     case groupSet(UserGroup)

@@ -1,6 +1,6 @@
 internal import MartletModel
 
-// The records of `FeatureLevel.balancing`.
+// The placement records.
 extension Controller {
     /// The first such record enables placement rules.
     mutating func locate(_ node: NodeID, in region: String, down: [NodeID]) -> MetadataDelta {

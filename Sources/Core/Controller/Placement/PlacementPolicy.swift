@@ -43,7 +43,7 @@ extension TopicRecord {
 
 /// Why a placement request cannot be met.
 public enum PlacementProblem: Sendable, Equatable, CustomStringConvertible {
-    /// The cluster has not reached `FeatureLevel.balancing`, or did so a moment ago.
+    /// The cluster was founded or upgraded a moment ago, and no node has reported its region yet.
     case notEnabled
     case invalidRegions
     case tooFewNodes(regions: [String], found: Int, needed: Int)
@@ -63,8 +63,7 @@ public enum PlacementProblem: Sendable, Equatable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .notEnabled:
-            "placement rules need feature level \(FeatureLevel.balancing) on every node: retry, or "
-                + "see 'martlet cluster upgrade status'"
+            "placement is not enabled until the nodes have started and reported their regions: retry"
         case .invalidRegions:
             "invalid regions: expected at most \(PlacementPolicy.regionsMax) names of \(RegionName.rule)"
         case .tooFewNodes([], let found, let needed):

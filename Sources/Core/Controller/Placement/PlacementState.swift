@@ -1,8 +1,8 @@
 public import MartletModel
 
-/// The metadata that `FeatureLevel.balancing` adds about nodes.
+/// The metadata about nodes that placement needs.
 ///
-/// Only records of that level change it, so no older node can drop a part of it from a snapshot. Its
+/// Its
 /// presence in an image selects `ReplicaPlacer` instead of `ReplicaPlanner`.
 public struct PlacementState: Sendable, Equatable {
     public struct Location: Sendable, Equatable {
@@ -76,7 +76,7 @@ extension MetadataImage {
         return group == .control ? "control group" : "group \(group)"
     }
 
-    /// Returns a copy with the parts of a snapshot that `FeatureLevel.balancing` added.
+    /// Returns a copy with a snapshot's placement section.
     ///
     /// The closures are called for every topic and then for every keyspace, in name order.
     public func with<Failure: Error>(

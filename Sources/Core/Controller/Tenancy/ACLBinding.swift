@@ -36,9 +36,6 @@ public enum ACLResourceType: UInt8, Sendable, CaseIterable {
 
     /// Whether Kafka clients know the type.
     public var isKafka: Bool { rawValue < Self.keyspace.rawValue }
-
-    /// The level from which every node can decode an ACL of this type.
-    public var level: FeatureLevel { rawValue > Self.keyspace.rawValue ? .services : .tenancy }
 }
 
 /// Something that a request accesses, under the name that it has in its tenant.
@@ -134,11 +131,6 @@ public struct ACLBinding: Sendable, Hashable {
 
     /// The principal of a user in ACLs; Kafka's name for an anonymous caller if `user` is nil.
     public static func principal(of user: String?) -> String { "User:" + (user ?? "ANONYMOUS") }
-
-    /// The level from which every node enforces the rule.
-    public var level: FeatureLevel {
-        hasRange || parsedPrincipal.group != nil ? .isolation : type.level
-    }
 
     var hasRange: Bool { host.utf8.contains(UInt8(ascii: "/")) }
 

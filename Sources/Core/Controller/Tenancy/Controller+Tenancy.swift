@@ -1,7 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 
-// The records of `FeatureLevel.tenancy`. A rejected change leaves the image as it was.
+// The tenancy records. A rejected change leaves the image as it was.
 extension Controller {
     private struct Rejection: Error {
         let refusal: MetadataRefusal

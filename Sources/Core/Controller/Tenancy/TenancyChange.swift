@@ -1,4 +1,4 @@
-/// A change of the tenants or of the authentication requirement; it needs `FeatureLevel.tenancy`.
+/// A change of the tenants or of the authentication requirement.
 public enum TenancyChange: Sendable, Equatable {
     /// Sets the requirement, and adds `admins` to those of `default`.
     case authenticationSet(isRequired: Bool, admins: [String])
@@ -31,7 +31,7 @@ public enum TenancyChange: Sendable, Equatable {
     /// ACLs with an address range that an earlier release logged and rejected; a replay rejects them too.
     case rangesUnsupported(TenantID, [ACLBinding])
 
-    /// Whether only nodes of `FeatureLevel.isolation` can apply the change.
+    /// Whether the change is logged as the second of the two tenancy commands.
     public var needsIsolation: Bool {
         if case .aclsCreated(_, let acls) = self { return acls.contains(where: \.hasRange) }
         if case .accessChanged = self { return true }

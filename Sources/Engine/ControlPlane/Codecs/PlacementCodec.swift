@@ -3,7 +3,7 @@ internal import MartletController
 internal import MartletModel
 internal import MartletReplication
 
-/// Encodes the records of feature level 7, and its part at the end of control snapshots.
+/// Encodes the placement records, and their section at the end of control snapshots.
 enum PlacementCodec {
     private typealias Codec = ControlRecordCodec
 

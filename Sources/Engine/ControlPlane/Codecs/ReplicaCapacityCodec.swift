@@ -3,7 +3,7 @@ internal import MartletController
 internal import MartletModel
 internal import MartletReplication
 
-/// Encodes the capacities that nodes register, and the command that enforces them (feature level 6).
+/// Encodes the capacities that nodes register, and the command that enforces them.
 enum ReplicaCapacityCodec {
     /// Zero stands for none; a capacity is written as one more than its value.
     static func encode(_ capacity: Int?, into writer: inout ByteWriter) {

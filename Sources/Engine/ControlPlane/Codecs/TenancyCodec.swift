@@ -3,7 +3,7 @@ internal import MartletController
 internal import MartletModel
 internal import MartletReplication
 
-/// Encodes the records of feature level 8, and its part at the end of control snapshots.
+/// Encodes the tenancy records, and their section at the end of control snapshots.
 enum TenancyCodec {
     private typealias Codec = ControlRecordCodec
 
@@ -14,7 +14,7 @@ enum TenancyCodec {
         case groupSet, revoked, clientQuotasSet
     }
 
-    /// The flags of a tenant in a snapshot; only the first is set below `FeatureLevel.isolation`.
+    /// The flags of a tenant in a snapshot.
     private static let isSuspended: UInt8 = 1
     private static let hasAccess: UInt8 = 2
     private static let hasClientQuotas: UInt8 = 4

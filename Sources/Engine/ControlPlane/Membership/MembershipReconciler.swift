@@ -145,7 +145,7 @@ public final class MembershipReconciler {
     ///
     /// A node answers a write when it applies it, so a removed replica would leave outcomes unknown.
     private func busyHolders(of replica: Replica, _ progress: Progress) -> [ReplicaID] {
-        guard awaitsReleases, !replica.placement.leaving.isEmpty, cluster.commonLevel >= .isolation,
+        guard awaitsReleases, !replica.placement.leaving.isEmpty,
             cluster.image.keyspace(of: replica.id) != nil
         else { return [] }
         let configuration = replica.raft.configuration

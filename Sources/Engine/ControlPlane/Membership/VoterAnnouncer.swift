@@ -45,7 +45,7 @@ public final class VoterAnnouncer {
         if let latest = announced?.index, !isAheadOfLog(latest) { announced = nil }
         let index = control.raft.configurationIndex
         guard index > .zero, control.raft.isSettled,
-            case let peers = audience(of: control).filter(mayReceive), !peers.isEmpty
+            case let peers = audience(of: control), !peers.isEmpty
         else { return }
         let voters = control.raft.configuration.voters.map { NodeID($0.number) }
             .map { cluster.image.member($0) ?? MemberRecord(id: $0, peerURLs: []) }
@@ -68,13 +68,6 @@ public final class VoterAnnouncer {
         return cluster.peers.filter {
             control.raft.heldIndex(of: ReplicaID($0.number)) ?? index < index
         }
-    }
-
-    /// Versions before the announcement drop it and count a bad request, which is worth a joiner's start.
-    private func mayReceive(_ node: NodeID) -> Bool {
-        let image = cluster.image
-        return cluster.commonLevel >= .isolation
-            || image.member(node) != nil && !image.hasStarted(node)
     }
 
     /// The sender's index may be that of a snapshot, and so later than the configuration's entry.

@@ -242,9 +242,7 @@ extension DiskVerifier {
             let watermark = peers.heard(of: node)?.watermark,
             watermark.incarnation == record.watermark.incarnation
         else { return }
-        // An older node drops these from the records that it applies.
-        let keepsShards = cluster.commonLevel >= .lifecycle
-        let batches = keepsShards ? peers.shards(of: node)?.batches ?? [] : record.shardBatches
+        let batches = peers.shards(of: node)?.batches ?? []
         guard watermark.batch > record.watermark.batch || batches != record.shardBatches else {
             return
         }

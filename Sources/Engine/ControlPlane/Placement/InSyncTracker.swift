@@ -94,8 +94,7 @@ public final class InSyncTracker {
         for other in shardReports {
             report.nodesByGroup.merge(other.nodesByGroup) { own, _ in own }
         }
-        guard reports.store(report, from: engine.context.node, at: tick),
-            cluster.commonLevel >= .lifecycle
+        guard reports.store(report, from: engine.context.node, at: tick)
         else { return }
         let note = report.encoded
         for peer in cluster.peers where !monitor.isDown(peer) {

@@ -81,7 +81,6 @@ public final class LeaderRequests {
         } else if owner != cluster.shard {
             output.send(.peerInput([.item(note)], from: own), to: owner)
         }
-        guard cluster.commonLevel >= .scale else { return }
         for node in cluster.image.replicatedGroup(group)?.holders ?? cluster.image.controlVoters
         where node != own && !monitor.isSilent(node) {
             engine.peers.send(note, to: node)

@@ -28,7 +28,7 @@ public struct GroupLoad: Equatable, Sendable {
 /// One shard's report on groups that it leads.
 ///
 /// It travels as a peer note: its `ShardNoteKind`, a count, then each group's ID, size and percentage.
-/// From `FeatureLevel.isolation` on, the ID and view size of each group with a view follow.
+/// The ID and view size of each group with a view follow.
 /// A keyspace with value files always has that pair, and then a second one with the size of its index.
 public struct LoadReport: Equatable, Sendable {
     /// Stands for the percentage of a group that is not moving.

@@ -98,7 +98,7 @@ public final class LoadTracker {
             else { continue }
             let percent = isMoving ? Self.copiedPercent(of: replica, bytes: bytes) : nil
             report.loads[replica.id] = GroupLoad(bytes: bytes, copiedPercent: percent)
-            if cluster.commonLevel >= .isolation { report.loads[replica.id]?.viewBytes = view }
+            report.loads[replica.id]?.viewBytes = view
             report.loads[replica.id]?.indexBytes = sized?.indexByteCount
         }
         guard !report.loads.isEmpty || isFull && cluster.isHome else { return }

@@ -34,12 +34,6 @@ final class SnapshotRestorer {
         let live = peers.filter { !monitor.isSilent($0) }
         let last = restoration.request?.source ?? engine.context.node
         guard let source = live.first(where: { $0 > last }) ?? live.first else { return }
-        // Older versions ignore the request, but their leader can repair the replica.
-        let mayBeIgnored = cluster.commonLevel < .integrity && live == peers
-        restoration.ignoredCount = mayBeIgnored ? restoration.ignoredCount + 1 : 0
-        guard restoration.ignoredCount <= Limits.snapshotRequestsIgnoredMax else {
-            return engine.repair.abandonRestoration(replica)
-        }
         restoration.request = (source, tick)
         replica.restoration = restoration
         var note = GroupMessage.snapshotRequest.writer(for: replica.id)

@@ -35,7 +35,7 @@ final class RepairAttempt {
     /// The lost ranges that markers replace in this attempt.
     private(set) var abandoned: [Range<Offset>] = []
 
-    /// Whether a peer that is up did not answer, as one of an older version does not.
+    /// Whether a peer that is up did not answer.
     private(set) var wasIgnored = false
 
     private unowned let repairs: RecordRepair
@@ -54,9 +54,6 @@ final class RepairAttempt {
 
     private var context: ReplicationContext { repairs.engine.context }
     private var cluster: ClusterState { repairs.plane.cluster }
-
-    /// Whether every replica can load and receive a manifest with missing segments.
-    private var allowsMissing: Bool { cluster.knowsAllNodes && cluster.commonLevel >= .integrity }
 
     init(
         _ damaged: DamagedSegment,
@@ -161,7 +158,7 @@ final class RepairAttempt {
     /// Memory is bounded by leaving the rest to the next attempt, and a prefix must have no gaps.
     private var isEnough: Bool {
         search.byteCount >= PartitionLimits.repairBytesMax
-            && (allowsMissing && !lacksFile || replacement != nil)
+            && (!lacksFile || replacement != nil)
             || replacement != nil && search.hasGaps
     }
 
@@ -196,14 +193,14 @@ final class RepairAttempt {
         var copies = search.copies + markersForAcceptedLoss()
         let isNeeded =
             !copies.isEmpty || !search.hasGaps
-            || damaged.blocksTransfer && allowsMissing && !segment.isMissing
+            || damaged.blocksTransfer && !segment.isMissing
         guard isNeeded, !awaitsFile else { return stage = .finished(isSaved: false) }
         if !expired.isEmpty {
             copies.append(RecordCopy(offsets: expired, batches: [], compaction: nil))
         }
         copies.sort { $0.offsets.lowerBound < $1.offsets.lowerBound }
         // Further files may have been moved since the inspection.
-        let mayBePartial = allowsMissing && (!lacksFile || search.hasGaps)
+        let mayBePartial = !lacksFile || search.hasGaps
         var repair = SegmentRepair(segment, copies: copies, allowsMissing: mayBePartial)
         if let replacement, let end = replacedEnd {
             repair.compaction = replacement.progress(upTo: end, from: machine.segments.compaction)

@@ -80,14 +80,6 @@ public final class ReplicaRepair {
         if !replica.isArriving { context.report(.damaged(replica.id, raft.lastIndex)) }
     }
 
-    /// Gives up waiting for a snapshot, and has the leader repair the replica as if its log were lost too.
-    public func abandonRestoration(_ replica: Replica) {
-        guard replica.repair.restoration.take() != nil else { return }
-        replica.snapshots.incoming = nil
-        begin(replica)
-        context.replicas.touch(replica)
-    }
-
     /// Continues the intact log from a peer's snapshot, which the machine and the disk already have.
     func finishRestoration(of replica: Replica, at metadata: SnapshotMetadata) {
         guard let log = replica.repair.restoration.take()?.log else {

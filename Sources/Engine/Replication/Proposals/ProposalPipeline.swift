@@ -186,7 +186,10 @@ public final class ProposalPipeline {
         }
         switch context.cluster.support(for: payload) {
         case .unsupported: return fail(sequence, in: replica, .olderNodes)
-        case .undetermined where replica.isLeader:
+        case .awaitingUpgrade where replica.id == .control:
+            // In the queue, it would hold back the registration that it waits for.
+            return fail(sequence, in: replica, .noLeader)
+        case .undetermined where replica.isLeader, .awaitingUpgrade:
             return isBound
                 ? fail(sequence, in: replica, .notLeader) : enqueue(payload, sequence, in: replica)
         case .undetermined, .supported: break
@@ -312,7 +315,7 @@ extension ProposalPipeline {
     private func refusal(of payload: ByteSlice, in replica: Replica) -> ProposalRefusal? {
         if let refusal = reserveSpace(for: payload, in: replica) {
             guard refusal != .tooManyRequests else { return .tooManyUncommittedBytes }
-            return refusal == .memoryFull && context.cluster.supportsMemoryRefusal
+            return refusal == .memoryFull
                 ? .memoryFull : .storageFull
         }
         guard journal.localQueuedBytes < ReplicationLimits.gatheredBytesMax else {

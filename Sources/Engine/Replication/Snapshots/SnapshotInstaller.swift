@@ -119,7 +119,6 @@ public final class SnapshotInstaller {
                 chunk.metadata.index >= restoration.metadata.index
             else { return reply(.refused, chunk.metadata, received: 0, to: node, in: replica) }
             replica.restoration?.request = (node, context.tick)
-            replica.restoration?.ignoredCount = 0
         } else if chunk.leader != ReplicaID(node.number) || chunk.term < replica.raft.term
             || chunk.metadata.index <= reachedIndex(of: replica, for: node)
         {

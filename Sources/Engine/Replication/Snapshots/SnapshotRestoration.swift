@@ -39,9 +39,6 @@ public struct SnapshotRestoration {
     /// The peer that was asked last, and when; chunks from any other are ignored.
     public var request: (source: NodeID, at: Tick)?
 
-    /// The number of requests in a row that brought no chunk although all peers were up.
-    public var ignoredCount = 0
-
     /// The snapshot that was lost.
     public var metadata: SnapshotMetadata { log.snapshot }
 }

@@ -9,7 +9,7 @@ public struct SegmentRepair: Sendable {
     /// In offset order, without overlaps, and within the segment.
     public let copies: [RecordCopy]
 
-    /// Whether corrupt ranges without a copy become missing segments, which need feature level 14.
+    /// Whether corrupt ranges without a copy become missing segments.
     ///
     /// Otherwise such a range fails the repair.
     public let allowsMissing: Bool

@@ -73,9 +73,7 @@ public final class LoadMonitor {
 
     /// Passes a report of this node to the control leader.
     public func submit(_ report: RateReport) {
-        // Older nodes do not report, so they would seem idle.
-        guard shard.controlPlane.cluster.commonLevel >= .scale,
-            let leader = shard.leader(of: .control)?.node
+        guard let leader = shard.leader(of: .control)?.node
         else { return }
         if leader == shard.node {
             receive(report, from: leader)

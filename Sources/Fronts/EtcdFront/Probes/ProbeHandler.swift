@@ -207,6 +207,7 @@ final class ProbeHandler {
             return status.message
         }
         guard group == .defaultKeyspace else { return nil }
+        if context.shard.startupWait == .upgrade { return "the cluster's upgrade has not finished" }
         guard context.gate.hasNodeStarted || context.shard.readiness == .cutOff else {
             return "other keyspaces are catching up"
         }

@@ -164,7 +164,7 @@ struct ClusterJoin {
     private static func problem(with reply: Reply) -> String {
         switch reply.result {
         case .failure(.failed(let reason)): "\(reply.peer): \(reason)"
-        case .failure(.unsupported): "\(reply.peer): runs an older version"
+        case .failure(.unsupported): "\(reply.peer): is too old to be joined"
         case .success: "\(reply.peer): belongs to another cluster, or runs a newer version"
         }
     }
@@ -176,7 +176,7 @@ struct ClusterJoin {
             failure: "cannot get the member list from the nodes in --initial-cluster",
             cause: reasons.joined(separator: "; "),
             fix: isUnsupported
-                ? "upgrade them, or replace the --initial-* settings with --join and their client URLs"
+                ? "upgrade the cluster first; see docs/operations/upgrade.md"
                 : "check that they are running, and that all nodes use the same peer CA or none"
         )
     }

@@ -34,7 +34,10 @@ public final class PeerDirectory {
 
     /// What the addresses were last made from: to parse them with each tick is felt on a node at rest.
     private var source:
-        (metadataVersion: UInt64, peers: [NodeID], removedNodes: [NodeID], isReplaying: Bool)?
+        (
+            metadataVersion: UInt64, peers: [NodeID], removedNodes: [NodeID], isReplaying: Bool,
+            hasAppliedKnownCommits: Bool
+        )?
 
     /// Writes down who has joined, where the settings name nobody.
     private let noteJoiners: ((String) -> Void)?
@@ -60,13 +63,17 @@ public final class PeerDirectory {
 
     /// Updates the transport if the shard's peers or their addresses have changed.
     public func passTick(of shard: Shard) {
-        let isReplaying = shard.controlPlane.cluster.isReplaying
-        let current = (shard.metadataVersion, shard.peers, shard.removedNodes, isReplaying)
+        let cluster = shard.controlPlane.cluster
+        let current = (
+            shard.metadataVersion, shard.peers, shard.removedNodes, cluster.isReplaying,
+            cluster.hasAppliedKnownCommits
+        )
         let hasAdvanced = advanceSearches()
         if let source, source == current, !hasAdvanced { return }
         let formerRemoved = source?.removedNodes ?? []
         source = current
         transport?.screenPeers(by: ClusterDirectories(of: shard, founders: founders))
+        transport?.setAcceptsEarlierReleases(cluster.acceptsEarlierReleases)
         searches = shard.peers.map { addresses(of: $0, on: shard) }.filter { !$0.isEmpty }.map {
             list in
             searches.first { $0.addresses == list } ?? Search(addresses: list)

@@ -23,8 +23,7 @@ struct LocalBackupWatch: Sendable {
         let (name, own) = (InternalSetting.localBackupsNode, configuration.id.hex)
         var nextLook: ContinuousClock.Instant? = .now
         while (try? await Task.sleep(for: Self.interval)) != nil {
-            guard let image = await node.metadata(), image.members.count > 1,
-                image.level ?? .first >= .integrity
+            guard let image = await node.metadata(), image.members.count > 1
             else {
                 nextLook = .now
                 continue

@@ -21,7 +21,7 @@ extension SimulationOptions {
         faultSeconds = random.between(UInt64(10)...20)
         faultPause = random.pick([600_000_000, 2_000_000_000])
         leavesSomeBroken = false
-        level = random.pick([.services, .newest, .newest, .newest])
+        level = .newest
         shard.quotaBytes = nil
         shard.historyRetention = nil
         if random.happens(permille: 600) { network = .calm }

@@ -32,8 +32,6 @@ extension SimulationOptions {
     mutating func addValueFiles() {
         var random = SeededGenerator(seed: seed, subsystem: "value files")
         usesValueFiles = true
-        // The other runs migrate after an upgrade.
-        if random.happens(permille: 700) { level = .newest }
         shard.values.filesFromBytes = random.pick([1, 1, 2_000, 10_000])
         shard.values.inlineBytesMax = random.pick([0, 0, 0, 5])
         shard.values.keysMax = random.pick([1, 3, 4_096])

@@ -128,7 +128,6 @@ public struct SimulationOptions: Sendable {
     public init(accessSeed seed: UInt64) {
         self.init(seed: seed, exchangesDisks: false)
         if !has(.access) { faults.append(.access) }
-        level = max(level, .access)
     }
 
     /// A run with topics, coordinators and Kafka's clients.
@@ -194,7 +193,7 @@ public struct SimulationOptions: Sendable {
         if faults.contains(.compaction) { shard.historyRetention = historyRetention() }
         if faults.contains(.versions) {
             var random = SeededGenerator(seed: seed, subsystem: "versions")
-            level = random.pick([.first, .streams, .access, .newest])
+            level = random.pick([.previousRelease, .previousRelease, .previousRelease, .newest])
         }
         drawTunables()
     }
@@ -330,12 +329,10 @@ public struct SimulationOptions: Sendable {
     /// The time after which a node fails a request, in nanoseconds.
     var requestTimeout: UInt64 { shard.tickNanoseconds * UInt64(shard.requestTimeoutTicks) }
 
-    /// The shard settings of a binary of the given level, which lacks newer settings.
+    /// The shard settings of a binary of the given level.
     func shard(at level: FeatureLevel) -> ShardSettings {
         var settings = shard
         settings.level = level
-        if level < .history { settings.historyRetention = nil }
-        if level < .valueFiles { settings.eraseAfterTicks = nil }
         if !usesValueFiles { settings.values.filesFromBytes = .max }
         return settings
     }

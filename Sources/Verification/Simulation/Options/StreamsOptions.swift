@@ -140,7 +140,6 @@ extension SimulationOptions {
         if random.happens(permille: 750) { addReferences() }
         // Days that pass at once end everything that a coordinator or a partition remembers.
         faults.removeAll { $0 == .clockLeaps }
-        level = max(level, streams.requiresLogin ? .access : .streams)
         var chance = SeededGenerator(seed: seed, subsystem: "whether partitions move")
         if chance.happens(permille: 400) { addMoves() }
         var haste = SeededGenerator(seed: seed, subsystem: "whether partitions move all the time")

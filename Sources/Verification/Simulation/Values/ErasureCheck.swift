@@ -37,8 +37,7 @@ final class ErasureCheck: SimulationComponent, Workload {
         guard options.erases, !isDone else { return nil }
         let markers = compacted ?? Set(monitor.all.flatMap(compactedMarkers))
         compacted = markers
-        let hosts = cluster.healedMembers.filter { $0.level >= .valueFiles }
-            .flatMap { $0.process?.shards ?? [] }
+        let hosts = cluster.healedMembers.flatMap { $0.process?.shards ?? [] }
         if let host = hosts.filter(awaitsPass).first {
             return Violation(.erasure, "\(host) completes no erasure pass")
         }

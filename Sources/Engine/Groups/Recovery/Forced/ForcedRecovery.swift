@@ -145,12 +145,7 @@ public struct ForcedRecovery: Sendable {
         if image.isDrained(node) { records.append(.memberDrained(node, false)) }
         records += image.members.filter { $0.id != node }.map { .memberRemoved($0.id) }
         if image.identity != nil { records.append(.identityRetired) }
-        if let level = image.level, level < .lifecycle {
-            // A cluster that stays at this level has no cluster settings, and could not resume.
-            for topic in image.topics {
-                records.append(.deletionPaused("forced recovery", topic: topic.name))
-            }
-        } else if image.deletionPause == nil {
+        if image.deletionPause == nil {
             records.append(.deletionPaused("forced recovery", topic: nil))
         }
         var controller = Controller(image: image)
@@ -169,7 +164,7 @@ public struct ForcedRecovery: Sendable {
             SystemKeyspaceName.issuingIdentifiers.map { tenant.qualify($0.rawValue) }
         }
         if let reset = image.resettingIdentifiers(of: services) { _ = controller.apply(reset) }
-        if image.level ?? .first >= .streams { _ = controller.apply(.coordinatorsFounded) }
+        _ = controller.apply(.coordinatorsFounded)
         return controller.image
     }
 

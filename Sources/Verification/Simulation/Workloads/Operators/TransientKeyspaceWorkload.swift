@@ -79,7 +79,7 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
         case 0:
             process.home.call { $0.propose(.keyspaceDropped(name), for: begin(.drop(name))) }
             mark(.keyspaceDropAsked)
-        case 1 where process.home.shard.controlPlane.cluster.commonLevel >= .integrity:
+        case 1:
             // An item that is due at once makes its expiry race with a restore.
             let deadline: Int64 = random.below(2) == 0 ? .min : .max
             propose(

@@ -27,8 +27,6 @@ final class UpgradeWorkload: SimulationComponent, Workload, NodeObserver {
 
     private func useNewFeature(on node: SimulatedNode) {
         guard options.has(.versions), node.level == .newest else { return }
-        let rate: UInt64? = node.starts.isMultiple(of: 2) ? nil : 64 << 20
-        let throttle = CopyThrottle(node: NodeID(0), bytesPerSecond: rate)
-        node.process?.home.call { $0.propose(.copiesThrottled(throttle)) }
+        node.process?.home.call { $0.propose(.ownerDeleted(.user("nobody"), at: 0)) }
     }
 }
