@@ -53,7 +53,6 @@ public struct EtcdStatus: Sendable, Equatable {
         "martlet: an import into this keyspace": .importInProgress,
         "martlet: refusing to remove the member": .needsAcceptance,
         "martlet: removing the member would lose": .removalLosesData,
-        "martlet: the member holds partitions": .removalLosesData,
         "martlet: no node with a replica": .unavailable,
         "martlet: the node has not caught up": .unavailable,
         "martlet: the cluster's authentication requirement": .unavailable,
