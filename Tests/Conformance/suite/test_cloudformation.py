@@ -17,7 +17,7 @@ import pytest
 from harness import ROOT, Process, run, wait_until
 from harness.hosts import CONTROLLER, LAN, make_tarball, tool
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 TEMPLATE = ROOT / "Deploy/cloudformation/martlet.yaml"
 AWS = {
     "AWS_ENDPOINT_URL": f"http://{CONTROLLER}:5000",
@@ -116,6 +116,7 @@ class Stack:
         return Process(host.command(f"env {VARIABLES} bash /root/user-data"), f"{host.root}.boot.log")
 
 
+@pytest.mark.long
 def test_the_template_passes_cfn_lint():
     run(tool("machines", "cfn-lint"), "--include-checks=I", "--template", TEMPLATE, env=AWS, timeout=600)
 

@@ -110,7 +110,6 @@ def files_under(folder):
 
 
 @needs_root
-@pytest.mark.long
 def test_debian_package_serves_and_keeps_its_data_through_a_purge(deb, root):
     dpkg(root, "--install", deb)
     with running_service(root, "/usr") as network:
@@ -131,12 +130,15 @@ def test_debian_package_serves_and_keeps_its_data_through_a_purge(deb, root):
 
 
 @needs_root
-@pytest.mark.long
-def test_tarball_serves(unpacked, root):
+def test_tarball_serves_and_keeps_its_data_when_uninstalled(unpacked, root):
     run(unpacked / "install", env={"DESTDIR": str(root.path)})
     run("systemd-sysusers", f"--root={root.path}")
     with running_service(root, "/usr/local") as network:
         put_and_produce(network)
+    data = files_under(root / "/var/lib/martlet")
+    run(unpacked / "install", "--uninstall", env={"DESTDIR": str(root.path)})
+    assert files_under(root / "/usr/local") == []
+    assert data and files_under(root / "/var/lib/martlet") == data
 
 
 @needs_root

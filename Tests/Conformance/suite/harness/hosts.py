@@ -50,9 +50,9 @@ pivot_root . mnt && cd / && umount --lazy --no-mtab /mnt && mount --make-rshared
 
 
 def tool(folder, name):
-    """A program that only the long tests need. Skips the test without it."""
+    """A program with its own folder in the virtual environment. Skips the test without it."""
     if not (path := VENV / folder / "bin" / name).exists():
-        pytest.skip(f"{name} is not installed: run FULL_TESTS=1 make setup")
+        pytest.skip(f"{name} is not installed: run make setup")
     return path
 
 
