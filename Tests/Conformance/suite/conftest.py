@@ -5,6 +5,7 @@ import re
 import shutil
 import signal
 import uuid
+from collections import Counter
 from contextlib import ExitStack
 
 import pytest
@@ -15,6 +16,12 @@ from harness.s3 import S3, WEED
 from harness.tenants import Tenants
 
 CRASH_SIGNALS = {signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGSEGV, signal.SIGTRAP}
+# The modules that take long for their number of tests. Those that mostly wait alternate with the others.
+SLOW_MODULES = """
+    helm tiered_storage cloudformation share_groups operator cluster_size ansible_run backup install
+    released_data java_client sdk_coordination disk_reserve damage trash mirror encryption sdk_consumer
+    defaults_job
+""".split()
 _live_clusters = []
 
 
@@ -110,6 +117,13 @@ def long_modules(folder):
     return {f"test_{name}.py" for name in names}
 
 
+def start_slow_modules_first(items):
+    """A slow module that started last would keep one worker busy while the others are idle."""
+    counts = Counter(item.path for item in items)
+    ranks = {f"test_{name}.py": rank for rank, name in enumerate(SLOW_MODULES)}
+    items.sort(key=lambda item: (ranks.get(item.path.name, len(ranks)), -counts[item.path], item.path))
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
     """Without -m, leave out the tests that carry one of the markers in pytest.ini."""
@@ -117,14 +131,14 @@ def pytest_collection_modifyitems(config, items):
     for item in items:
         if item.path.name in modules:
             item.add_marker("long")
-    if config.option.markexpr:
-        return
-    slow = {"faults", "lifecycle", "released", "sanitized"}
-    if os.environ.get("FULL_TESTS") != "1":
-        slow.add("long")
-    deselected = [item for item in items if any(mark.name in slow for mark in item.iter_markers())]
-    config.hook.pytest_deselected(items=deselected)
-    items[:] = [item for item in items if item not in deselected]
+    if not config.option.markexpr:
+        slow = {"faults", "lifecycle", "released", "sanitized"}
+        if os.environ.get("FULL_TESTS") != "1":
+            slow.add("long")
+        deselected = [item for item in items if any(mark.name in slow for mark in item.iter_markers())]
+        config.hook.pytest_deselected(items=deselected)
+        items[:] = [item for item in items if item not in deselected]
+    start_slow_modules_first(items)
 
 
 @pytest.hookimpl(wrapper=True)
