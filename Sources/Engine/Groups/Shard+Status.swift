@@ -128,9 +128,6 @@ extension Shard {
     public var downMembers: [NodeID] { controlPlane.monitor.downMembers }
     public var reachesMajority: Bool { controlPlane.monitor.reachesMajority }
 
-    /// Whether every registered node understands `ClusterRecord.memberRemoval` and `withLiveness`.
-    public var supportsHandover: Bool { controlPlane.cluster.commonLevel >= .lifecycle }
-
     /// On the home shard, what `PlacementPlanner` needs besides the metadata.
     public var observations: ClusterObservations {
         var observations = livenessObservations

@@ -175,7 +175,7 @@ extension FuzzTarget {
             nodes: [node],
             keyspaces: [keyspace],
             members: [member],
-            removed: [FormerMember(id: NodeID(3), level: .streams)],
+            removed: [FormerMember(id: NodeID(3), level: FeatureLevel(2))],
             lastGroup: GroupID(1024)
         )
         let configuration = GroupConfiguration(

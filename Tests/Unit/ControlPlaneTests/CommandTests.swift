@@ -58,7 +58,7 @@ import Testing
 
     @Test func anUnknownKindHasNoLevel() {
         #expect(CommandCatalog()[CommandKind(100)] == nil)
-        #expect(CommandCatalog()[.createTopic] == .streams)
+        #expect(CommandCatalog()[.createTopic] == .previousRelease)
     }
 
     private static let credential = SCRAMCredential(
@@ -223,7 +223,7 @@ import Testing
                 clientURLs: [],
                 kafkaAddress: "a:909\(id)",
                 rack: id == 1 ? "" : "zone-\(id)",
-                level: id == 4 ? .streams : .newest
+                level: id == 4 ? .previousRelease : .newest
             )
             if id == 2 { node.kafkaEndpoints = [KafkaEndpoint(name: "a", address: "a:9092")] }
             _ = controller.apply(.nodeRegistered(node))
@@ -262,7 +262,7 @@ import Testing
         let image = image()
         #expect(image.topics.count == 1)
         #expect(image.leavingMembers == [LeavingMember(id: NodeID(1), isForced: true)])
-        #expect(image.removed == [FormerMember(id: NodeID(4), level: .streams)])
+        #expect(image.removed == [FormerMember(id: NodeID(4), level: .previousRelease)])
         #expect(try ControlRecordCodec.decodeImage(ControlRecordCodec.encode(image)) == image)
     }
 
@@ -276,7 +276,6 @@ import Testing
         let older = bytes[0..<bytes.count - 14]
         node.replicaCapacity = nil
         node.kafkaEndpoints = []
-        node.hasLostKafkaEndpoints = true
         #expect(try ControlRecordCodec.decode(.registerNode, older) == .nodeRegistered(node))
     }
 

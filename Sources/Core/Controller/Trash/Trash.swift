@@ -123,7 +123,7 @@ public struct Trash: Sendable, Equatable {
     }
 }
 
-/// A change of the trash, which needs `FeatureLevel.integrity`.
+/// A change of the trash.
 public enum TrashChange: Sendable, Equatable {
     case deleted(TrashItem.Deletion)
 
@@ -160,7 +160,6 @@ extension KeyspaceRecord {
 extension MetadataImage {
     /// How many milliseconds a deletion stays recoverable; nil if it is permanent.
     public var trashRetention: Int64? {
-        guard level ?? .first >= .integrity else { return nil }
         let chosen = clusterSetting(Trash.retentionSetting).flatMap { Int64($0) }
         return chosen == 0 ? nil : chosen ?? Trash.defaultRetention
     }

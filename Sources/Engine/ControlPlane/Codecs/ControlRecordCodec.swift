@@ -283,11 +283,7 @@ enum ControlRecordCodec {
         of image: MetadataImage,
         from reader: inout ByteReader
     ) throws(DecodeError) -> MetadataImage {
-        guard !reader.isAtEnd else {
-            return try image.withNodes { (node) throws(DecodeError) in
-                KafkaEndpointCodec.noteOmitted(from: &node)
-            }
-        }
+        guard !reader.isAtEnd else { return image }
         var image = try image.withNodes { (node) throws(DecodeError) in
             node.replicaCapacity = try ReplicaCapacityCodec.capacity(from: &reader)
         }
@@ -321,9 +317,7 @@ enum ControlRecordCodec {
         node.kafkaAddress = try reader.lengthPrefixed().text
         node.level = FeatureLevel(try reader.byte())
         node.rack = try reader.lengthPrefixed().text
-        if reader.isAtEnd {
-            KafkaEndpointCodec.noteOmitted(from: &node)
-        } else {
+        if !reader.isAtEnd {
             node.replicaCapacity = try ReplicaCapacityCodec.capacity(from: &reader)
             try KafkaEndpointCodec.decode(endpointsOf: &node, from: &reader)
             node.shardBatches = try shardBatches(from: &reader)

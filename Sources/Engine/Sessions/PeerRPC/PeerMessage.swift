@@ -6,7 +6,6 @@ public import MartletBytes
 public enum PeerMessageKind: UInt8, Sendable {
     case transactions = 0x00
     case quorum = 0x40
-    case registration = 0x42
     case importProgress = 0x43
     case connections = 0x45
     case storeInventory = 0x47

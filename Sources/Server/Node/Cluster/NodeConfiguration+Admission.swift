@@ -39,7 +39,7 @@ extension NodeConfiguration {
             if inheritsKafkaAuth {
                 let message =
                     "the other nodes did not report a Kafka authentication mode to inherit"
-                let fix = "if they run an older version with --kafka-auth, set it on this node too"
+                let fix = "if they run with --kafka-auth, set it on this node too"
                 log.open(node: name).tell(LogRecord(.warn, message, [.text("fix", fix)]))
             }
             return configuration
