@@ -156,15 +156,7 @@ extension Users {
             let members = try NameList.users(members, option: "<members>")
             try await http.withClient { client in
                 let isApproved = try await confirmation.approve {
-                    let old = try await client.userGroups(tenant: tenant.name).first {
-                        $0.name == name
-                    }
-                    var plan = LossPlan(settingGroup: name, from: old?.members ?? [], to: members)
-                    plan.addDenials(
-                        ofGroup: name,
-                        among: try await client.acls(in: tenant.name, search: name)
-                    )
-                    return plan
+                    try await client.planUserGroup(name, members: members, tenant: tenant.name)
                 }
                 guard isApproved else { return }
                 try await client.setUserGroup(

@@ -26,7 +26,9 @@ extension MetadataImage {
         guard let colon = name.utf8.firstIndex(of: UInt8(ascii: ":")) else { return nil }
         let login = String(decoding: name.utf8[..<colon], as: UTF8.self)
         let tenant = tenancy[name: tenantName] ?? TenantRecord(id: TenantID(.max), name: tenantName)
-        if users[tenant.qualify(name)] != nil || tenant.mentions(name) { return nil }
+        if users[tenant.qualify(name)] != nil || [name, text].contains(where: tenant.mentions) {
+            return nil
+        }
         let problem = "invalid user name '\(login.clipped):\(Redaction.placeholder)': "
         guard (users[tenant.qualify(login)] ?? users[login]) == nil else {
             return problem + "name the user without a password"
