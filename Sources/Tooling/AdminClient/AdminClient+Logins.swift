@@ -100,4 +100,17 @@ extension AdminClient {
             AdminRequest(.PUT, "user-groups", name, query: query).with(["members": members])
         )
     }
+
+    /// Returns what replacing a group's members would do, or fails as that would.
+    public func planUserGroup(
+        _ name: String,
+        members: [String],
+        tenant: String?
+    ) async throws(AdminError) -> LossPlan {
+        let query = ["tenant": tenant, "dry_run": "true"]
+        let response: PlanResponse = try await call(
+            AdminRequest(.PUT, "user-groups", name, query: query).with(["members": members])
+        )
+        return response.plan
+    }
 }
