@@ -14,7 +14,7 @@ from kafka.protocol.consumer import FetchRequest
 from fixtures import references
 from harness import RawKafka, consume, create_topic, find_paths, produce, run, wait_until
 from harness.kafka import wait_for_leaders
-from released import unpack
+from released import encrypted, unpack
 
 RECORDS = [b"%04d" % number * 75_000 for number in range(60)]
 TOPIC_BYTES = sum(map(len, RECORDS))
@@ -189,26 +189,20 @@ def test_a_single_node_can_accept_the_loss_of_a_journal(make_cluster):
     assert values(cluster, "events") == RECORDS[30:]
 
 
-def test_references_wait_for_the_feature_level_and_a_new_segment(make_cluster):
+def test_references_wait_for_a_new_segment(make_cluster):
     cluster, node = make_node(make_cluster, "encrypted")
     unpack("encrypted", cluster.folder)
     take_over(node)
     node.env["MARTLET_SHARDS"] = ""
-    node.flags += ["--hold-feature-level"]
     cluster.start()
-    create_topic(cluster, "old")
-    produce(cluster, "old", RECORDS[:20])
-    wait_until(lambda: allocated(node, "*.log") > 1 << 20, "a flush that copies")
-    assert not find_paths(node.data, "*.refs")
-
-    wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
-    produce(cluster, "old", RECORDS[20:])
+    # The timestamp keeps the stored segment, which has format 1, active.
+    produce(cluster, "orders", RECORDS, timestamp=2 * encrypted.MONTH)
     wait_until(lambda: allocated(node, "*.log") > TOPIC_BYTES / 2, "copies to the old segment")
     assert not find_paths(node.data, "*.refs")
     create_topic(cluster, "new")
     produce(cluster, "new", RECORDS[:30])
     wait_until(lambda: find_paths(node.data, "*.refs"), "references")
-    assert values(cluster, "old") == RECORDS
+    assert values(cluster, "orders") == encrypted.RECORDS + RECORDS
 
 
 @pytest.mark.parametrize("kind", references.KINDS)

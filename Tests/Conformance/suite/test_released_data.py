@@ -48,6 +48,20 @@ def test_data_directories_of_the_first_release_open_whole(make_cluster, size):
     check_state(stored_cluster(make_cluster, FIRST, size).start(), manifest(FIRST, size)["state"])
 
 
+def test_a_full_stop_upgrade_ignores_the_hold_and_a_member_that_is_down(make_cluster):
+    cluster = stored_cluster(make_cluster, FIRST, flags=["--hold-feature-level"])
+    *started, absent = cluster.nodes
+    for node in started:
+        node.start(wait=False)
+    for node in started:
+        node.wait_ready()
+    status = json.loads(cluster.cli("cluster", "upgrade", "status", "-o", "json").stdout)
+    assert status["level"] == status["newest_level"]
+    cluster.etcd().put(b"upgraded", b"yes")
+    absent.start()
+    assert cluster.etcd(absent).get(b"upgraded") == b"yes"
+
+
 @pytest.mark.parametrize("commit", [FIRST, pytest.param(THIRD, marks=pytest.mark.long)])
 def test_keyspaces_migrate_to_value_files_in_place(make_cluster, commit):
     size, flags = 1 if commit == FIRST else 3, ["--value-cache-bytes", "1KiB"]

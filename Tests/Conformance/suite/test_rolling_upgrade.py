@@ -1,23 +1,22 @@
-"""A rolling upgrade from $RELEASED_MARTLET under load, with a held feature level and rollbacks.
+"""A rolling upgrade from the last release under load, with a held feature level and rollbacks.
 
-$RELEASED_COMMIT names the release that this binary was built from.
-`make upgrade` runs this file. It has no `test_` prefix because it needs a second build.
+$RELEASED_MARTLET is that release's binary. `make upgrade` builds it and runs this file.
 """
 
 import json
 import os
 from contextlib import ExitStack
 
+import grpc
 import pytest
 
 from harness import MARTLET, PASSWORD, create_topic, produce, run, wait_until
 from harness.admin import AdminAPI, APIError, with_admin_api
 from harness.workloads import JavaPipeline, Keys, package_index, wait_for_progress
-from released import FEATURE_LEVELS, FIRST, LAST, services, state, unpack
+from released import FEATURE_LEVELS, FIRST, LAST, manifest, services, state, stored_cluster
 
 pytestmark = pytest.mark.released
 
-COMMIT = os.environ.get("RELEASED_COMMIT", LAST)
 HOLD = "--hold-feature-level"
 
 
@@ -36,33 +35,57 @@ def levels(cluster):
 
 
 def wait_for_commits(cluster):
-    """The new `cluster status` works among older nodes. Those of 0.1.0 report no commit."""
+    """The new `cluster status` works among older nodes."""
     _, *words = cluster.cli_command("cluster", "status", "-o", "json")
-    expected = {node.name: node.binary == MARTLET or FEATURE_LEVELS[COMMIT] >= 15 for node in cluster.nodes}
 
-    def has_commit():
+    def have_commits():
         rows = json.loads(run(MARTLET, *words, env={"MARTLET_PASSWORD": PASSWORD}).stdout)
-        return {row["name"]: bool(row["commit"]) for row in rows}
+        return {row["name"] for row in rows if row["commit"]} == {node.name for node in cluster.nodes}
 
-    wait_until(lambda: has_commit() == expected, "the new nodes' commits", ignore=AssertionError)
-
-
-@pytest.mark.skipif(COMMIT != FIRST, reason="this release supports encryption")
-def test_the_first_release_rejects_an_encrypted_directory(make_cluster):
-    node = make_cluster(1, start=False, binary=os.environ["RELEASED_MARTLET"]).nodes[0]
-    unpack("encrypted", node.cluster.folder)
-
-    def files():
-        return {path: path.read_bytes() for path in node.data.rglob("*") if path.is_file()}
-
-    before = files()
-    done = run(*node.command, check=False)
-    assert done.returncode != 0
-    assert "format 3" in done.stderr
-    assert files() == before
+    wait_until(have_commits, "the nodes' commits", ignore=AssertionError)
 
 
-@pytest.mark.skipif(COMMIT == FIRST, reason="this release has no admin API")
+def test_nodes_below_the_last_releases_level_are_refused(make_cluster):
+    """With the hold, the last release stays at the level of the first one's data."""
+    released = os.environ["RELEASED_MARTLET"]
+    cluster = stored_cluster(make_cluster, FIRST, binary=released, flags=[HOLD]).start()
+    first, second, third = cluster.nodes
+
+    def start_with(node, binary):
+        node.stop()
+        node.binary = binary
+        node.start(wait=False)
+
+    def put(node, key):
+        wait_until(lambda: cluster.etcd(node).put(key, b"v"), f"a put on {node}", ignore=grpc.RpcError)
+
+    start_with(first, MARTLET)
+    wait_until(lambda: "The peer is too old" in first.log, "the refusal")
+    wait_until(lambda: "upgrade this node" in second.log, "the old node's message")
+    status, body = wait_until(lambda: first.get("/readyz"), "a probe", ignore=OSError)
+    assert status == 503 and "too old for a rolling upgrade" in body, body
+    put(second, b"by the old majority")
+    start_with(first, released)
+    put(first, b"after a rollback")
+    assert levels(cluster)[0] == FEATURE_LEVELS[FIRST]
+
+    for node in (first, second):
+        start_with(node, MARTLET)
+    first.wait_ready()
+    put(first, b"by the new majority")
+    cluster.binary = MARTLET
+    cluster.cli("user", "create", "new", input=PASSWORD + "\n", node=first)
+    cluster.cli("user", "delete", "new", "--yes", node=first)
+    assert third.is_running and third.get("/readyz")[0] == 503
+
+    start_with(third, MARTLET)
+    third.wait_ready()
+    for key in (b"by the old majority", b"after a rollback", b"by the new majority"):
+        assert cluster.etcd(third).get(key) == b"v"
+    for prefix, expected in manifest(FIRST)["state"].items():
+        assert state.read_default_keyspace(cluster, prefix) == expected["default keyspace"]
+
+
 def test_old_and_new_nodes_serve_each_others_features(make_cluster):
     cluster = make_cluster(3, secured=True, start=False, binary=os.environ["RELEASED_MARTLET"])
     acme = with_admin_api(cluster).create_tenant("acme")
@@ -87,7 +110,7 @@ def test_old_and_new_nodes_serve_each_others_features(make_cluster):
         check(AdminAPI.of(acme, node), offset)
 
 
-@pytest.mark.skipif(FEATURE_LEVELS[COMMIT] != 15, reason="the last release with Kafka's queue defaults")
+@pytest.mark.skipif(FEATURE_LEVELS[LAST] != 15, reason="the last release with Kafka's queue defaults")
 def test_a_queue_gets_the_jobs_that_the_release_would_skip(make_cluster):
     cluster = make_cluster(3, binary=os.environ["RELEASED_MARTLET"])
 
@@ -118,21 +141,19 @@ def test_a_queue_gets_the_jobs_that_the_release_would_skip(make_cluster):
 @pytest.mark.timeout(1800)
 def test_a_rolling_upgrade_loses_nothing(make_cluster, java):
     packages = package_index(int(os.environ.get("PACKAGE_COUNT", 0)) or None)
-    # The first release needs IP addresses in peer certificates.
     cluster = make_cluster(
-        3, secured=True, dns_only=False, client_certs=True, start=False, binary=os.environ["RELEASED_MARTLET"]
+        3, secured=True, client_certs=True, start=False, binary=os.environ["RELEASED_MARTLET"]
     )
-    tenants = services.start(cluster) if COMMIT != FIRST else None
+    tenants = services.start(cluster)
     cluster.start()
     written = {}
 
     def read(prefix):
-        return state.read(cluster, prefix), tenants and services.read(tenants, prefix)
+        return state.read(cluster, prefix), services.read(tenants, prefix)
 
     def write(prefix):
         state.write(cluster, prefix)
-        if tenants:
-            services.write(tenants, prefix)
+        services.write(tenants, prefix)
         written[prefix] = read(prefix)
 
     def check(prefix):
@@ -162,12 +183,11 @@ def test_a_rolling_upgrade_loses_nothing(make_cluster, java):
 
         cluster.binary = MARTLET
         level, newest = levels(cluster)
-        assert level == FEATURE_LEVELS[COMMIT]
+        assert level == FEATURE_LEVELS[LAST]
         wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
         assert levels(cluster) == (newest, newest)
         new = cluster.new_node()
-        if tenants:
-            services.prepare(tenants, new)
+        services.prepare(tenants, new)
         cluster.replace(cluster.nodes[0], new=new)
         wait_for_progress(loads, "after a replacement")
         for load in loads:
@@ -175,5 +195,4 @@ def test_a_rolling_upgrade_loses_nothing(make_cluster, java):
             load.verify()
     for prefix in written:
         check(prefix)
-        if tenants:
-            services.resume(tenants, prefix)
+        services.resume(tenants, prefix)
