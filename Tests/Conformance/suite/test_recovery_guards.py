@@ -97,7 +97,7 @@ def test_a_forced_recovery_of_the_first_release_can_be_resumed(make_cluster):
     cluster = stored_cluster(make_cluster, FIRST)
     cluster.nodes[0].flags.append("--force-new-cluster")
     cluster.nodes[0].start()
-    assert set(status(cluster)["topics"].values()) == {"forced recovery"}
+    assert status(cluster)["paused"] == "forced recovery"
     cluster.cli("cluster", "deletion", "resume")
     assert (status(cluster)["paused"], status(cluster)["topics"]) == (None, {})
 
