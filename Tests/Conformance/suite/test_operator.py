@@ -1,4 +1,4 @@
-"""A short run of the operator on Kubernetes. test_operator_lifecycle.py has scaling and failures."""
+"""A short run of the operator on Kubernetes. test_operator_lifecycle.py has more scaling, and failures."""
 
 import pytest
 
@@ -33,6 +33,11 @@ def test_a_team_keeps_writing_while_a_broken_version_is_rolled_back(tmp_path):
             cluster.resource.patch(image=MARTLET_IMAGE).wait()
 
         assert cluster.images() == [MARTLET_IMAGE] * 3 and cluster.pod_ids()[:2] == pods[:2]
+
+        # An autoscaler uses the same subresource.
+        cluster.kubectl("scale", cluster.resource.id, "--replicas=4")
+        cluster.resource.wait()
+        cluster.wait_healthy(4)
         passwords = application.secret["password"], kube.secret("demo-admin", "data")["password"]
         assert not [text for text in (*passwords, DENIED) if text in operator.logs()]
 
