@@ -3,6 +3,7 @@
 import http.client
 import json
 import socket
+import subprocess
 import sys
 from contextlib import ExitStack, closing, contextmanager
 
@@ -36,6 +37,38 @@ try:
     print("succeeded")
 except grpc.RpcError as error:
     print(error.details())
+"""
+# Prints the ports that serve connections, before and after its input ends; it never reconnects.
+HOLD = """
+import http.client, socket, struct, sys
+etcd, web = (http.client.HTTPConnection(sys.argv[1], port, timeout=30) for port in (2379, 8080))
+kafka, resp = (socket.create_connection((sys.argv[1], port), 30) for port in (9092, 6379))
+def ask(connection, *request):
+    connection.request(*request)
+    connection.auto_open = False
+    response = connection.getresponse()
+    response.read()
+    return response.status == 200
+def metadata():
+    kafka.sendall(struct.pack(">ihhihi", 14, 3, 1, 1, 0, 0))
+    return kafka.recv(65536) != b""
+def echo():
+    resp.sendall(b"ECHO served\\r\\n")
+    return b"served\\r" in resp.recv(65536)
+def is_served(probe):
+    try:
+        return probe()
+    except (OSError, http.client.HTTPException):
+        return False
+probes = {
+    "etcd": lambda: ask(etcd, "POST", "/v3/kv/range", '{"key": "aw=="}'),
+    "http": lambda: ask(web, "GET", "/api/v1/topics"),
+    "kafka": metadata,
+    "resp": echo,
+}
+for moment in ("before", "after"):
+    print(moment + ":", " ".join(port for port, probe in probes.items() if is_served(probe)), flush=True)
+    sys.stdin.read()
 """
 
 
@@ -166,6 +199,13 @@ def test_etcds_flags_keep_their_meaning(hosts):
         assert served(hosts.other) == {"etcd"}
 
 
+def as_of_an_earlier_release(hosts):
+    """Remove the field of node.json that earlier releases do not write, and return the file."""
+    file = hosts.folder / "data/node.json"
+    file.write_text(json.dumps({k: v for k, v in json.loads(file.read_text()).items() if k != "anonymous"}))
+    return file
+
+
 def test_an_upgraded_directory_stays_open_until_the_setting_is_given(hosts):
     flags = "--name=n1", f"--cluster=n1={NODE}:2380", "--admin-api=anonymous", *LISTENERS
     assert "--allow-anonymous peer" in hosts.own.run(*hosts.command(*flags), check=False).stderr
@@ -173,24 +213,38 @@ def test_an_upgraded_directory_stays_open_until_the_setting_is_given(hosts):
         pass
     assert "--allow-anonymous peer" in hosts.own.run(*hosts.command(*flags), check=False).stderr
 
-    # Earlier releases do not write the field.
-    file = hosts.folder / "data/node.json"
-    identity = json.loads(file.read_text())
-    del identity["anonymous"]
-    file.write_text(json.dumps(identity))
+    file = as_of_an_earlier_release(hosts)
     for further, expected in (([], PORTS), ([], PORTS), (["--allow-anonymous=peer"], ())):
         with hosts.node(*flags, *further):
             assert served(hosts.other) == set(expected)
 
     # Securing the cluster closes the inherited ports for good, except the one that no login guards.
-    file.write_text(json.dumps({k: v for k, v in json.loads(file.read_text()).items() if k != "anonymous"}))
+    as_of_an_earlier_release(hosts)
     login = {"env": {"MARTLET_PASSWORD": "secret"}}
-    with hosts.node(*flags):
+    hold = hosts.other.command(sys.executable, "-c", HOLD, NODE)
+    with hosts.node(*flags), Process(hold, hosts.folder / "held.log", stdin=subprocess.PIPE) as held:
+        wait_until(lambda: "before: etcd http kafka resp" in held.log, "the connections")
         martlet(hosts.other, "etcd", "user", "create", "root", input="secret\n")
         martlet(hosts.other, "etcd", "cluster", "secure", "--admin=root", "--user=root", "--yes", **login)
         wait_until(lambda: json.loads(file.read_text())["anonymous"] == "peer", "the ports to close")
         martlet(hosts.other, "etcd", "cluster", "secure", "--disable", "--user=root", **login)
         assert served(hosts.other) == set()
+        held.stdin.close()
+        assert held.finish().endswith("after: \n")
+
+
+def test_an_upgrade_opens_no_address_that_it_adds(hosts):
+    def cluster(host):
+        return "--name=n1", f"--cluster=n1={host}:2380", "--admin-api=anonymous"
+
+    with hosts.node(*cluster("127.0.0.1"), LISTENERS[0], "--allow-anonymous=etcd"):
+        pass
+    as_of_an_earlier_release(hosts)
+    refused = hosts.own.run(*hosts.command(*cluster(NODE), LISTENERS[0]), check=False, timeout=30)
+    assert "--allow-anonymous peer" in refused.stderr
+    for _ in range(2):
+        with hosts.node(*cluster("127.0.0.1"), *LISTENERS):
+            assert served(hosts.other) == {"etcd"}
 
 
 @pytest.fixture(scope="module")

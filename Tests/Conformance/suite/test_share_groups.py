@@ -57,19 +57,25 @@ def test_the_first_jobs_of_an_added_partition_are_counted_and_delivered(acme, na
     produce(acme, name, [b"before"])
     configure(acme, name, {"share.auto.offset.reset": "latest"})
     assert queue(acme, "consume", name, name).stdout == ""
-    acme.cli("topic", "set", name, "--partitions", "2", "--yes")
+    acme.cli("topic", "settings", name, "--partitions", "2", "--yes")
     for partition in (0, 1):
         produce(acme, name, [b"%d" % partition] * 2, partition=partition)
     assert [each["lag"] for each in describe(acme, name)["partitions"]] == [2, 2]
     assert sorted(drain(acme, name, name, 4)) == [(b"0", 1), (b"0", 1), (b"1", 1), (b"1", 1)]
 
 
-def test_dead_letters_wait_while_a_rule_denies_writing_their_topic(tenants, acme, name):
+@pytest.mark.parametrize("loss", ["deny-everyone", "deny-author", "delete-author"])
+def test_dead_letters_wait_while_their_author_may_not_write_them(tenants, acme, name, loss):
     dead = create_topic(acme, f"{name}-dead", replicas=2)
     produce(acme, create_topic(acme, name, replicas=2), [b"job"])
-    configure(acme, name, {"errors.deadletterqueue.topic.name": dead})
-    rule = ["--deny", "*", "--operation", "write", "--topic", dead]
-    acme.cli("acl", "add", *rule)
+    author = tenants.create_user(f"acme/{loss}")
+    tenants.allow(author.login, "--operation", "all", "--group", name, "--topic", dead)
+    configure(author, name, {"errors.deadletterqueue.topic.name": dead})
+    rule = ["--deny", "*" if loss == "deny-everyone" else loss, "--operation", "write", "--topic", dead]
+    if loss == "delete-author":
+        acme.cli("user", "delete", loss, "--yes")
+    else:
+        acme.cli("acl", "add", *rule)
 
     def failures():
         pages = "".join(node.get("/metrics")[1] for node in tenants.cluster.running)
@@ -79,7 +85,15 @@ def test_dead_letters_wait_while_a_rule_denies_writing_their_topic(tenants, acme
     queue(acme, "consume", name, name, "--ack", "reject")
     wait_until(lambda: failures() >= before + 2, "attempts to write the letter")
     assert consume(acme, dead) == []
-    acme.cli("acl", "remove", *rule, "--yes")
+    assert any(
+        "may not write its dead letters" in line and dead in line
+        for node in tenants.cluster.running
+        for line in node.log.splitlines()
+    )
+    if loss == "delete-author":
+        queue(acme, "set", name, f"errors.deadletterqueue.topic.name={dead}")
+    else:
+        acme.cli("acl", "remove", *rule, "--yes")
     assert wait_until(lambda: consume(acme, dead), "the dead letter")[0].value() == b"job"
 
 
@@ -102,3 +116,25 @@ def test_a_restored_group_continues_at_its_first_unfinished_record(tenants, acme
     backup_id = json.loads(backup("create"))["id"]
     backup("restore", backup_id, "--topic", f"acme/{name}", "--as", "copy")
     assert drain(acme, name, "copy", 2) == [(b"2", 1), (b"3", 1)]
+
+
+def test_a_restore_keeps_the_author_of_dead_letters(tenants, name):
+    owner = tenants.create_tenant("initech")
+    dead = create_topic(owner, "dead", replicas=2)
+    produce(owner, create_topic(owner, name, replicas=2), [b"job"])
+    setting = "errors.deadletterqueue.topic.name"
+    configure(owner, name, {setting: dead})
+    # This rule would hold the letters of an unknown author.
+    owner.cli("acl", "add", "--deny", "bob", "--operation", "write", "--topic", dead)
+
+    def backup(*words):
+        node = tenants.cluster.running[0]
+        return tenants.root.cli("backup", *words, "-o", "json", role="http-tls", node=node).stdout
+
+    backup_id = json.loads(backup("create"))["id"]
+    tenants.admin.cli("tenant", "delete", "initech", "--yes")
+    tenants.admin.cli("trash", "purge", "initech", "--yes")
+    backup("restore", backup_id, "--tenant", "initech")
+    tenants.sync()
+    queue(owner, "consume", name, name, "--ack", "reject")
+    assert wait_until(lambda: consume(owner, dead), "the dead letter")[0].value() == b"job"

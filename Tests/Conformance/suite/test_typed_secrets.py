@@ -7,13 +7,15 @@ Requests with secrets in the right place are in test_secret_canaries.py.
 import json
 import re
 import socket
+import struct
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from confluent_kafka.admin import AclBinding, AdminClient
 
 from harness import MARTLET, run, wait_until
-from harness.admin import AdminAPI, with_admin_api
+from harness.admin import AdminAPI, APIError, with_admin_api
 from harness.diagnosis import read_bundle
 from test_cli_errors import COMMANDS, EXTRA, FILES, options, required, spelling
 
@@ -186,6 +188,69 @@ def site(make_module_cluster, closed):
     return with_admin_api(cluster)
 
 
+def name_a_user(root, name):
+    """Yield the answer of each request that names a user. Terraform and the operator use the admin API."""
+    for command in (
+        "cluster secure --yes --admin root --admin",
+        "tenant update default --yes --admin root --admin",
+        "tenant create typed --admin",
+        "quota set request-rate=1 --for-user",
+        "quota remove request-rate --for-user",
+        "acl add --topic a --operation read --allow",
+        "acl add --topic a --operation read --deny",
+        "user delete --yes",
+        "user set-group staff --yes",
+        "user set-group staff --dry-run -o json",
+        "user connections",
+        "user disconnect",
+    ):
+        done = root.cli(*command.split(), name, check=False)
+        yield command, done.stdout + done.stderr
+    rule = {"user": name, "operation": "read", "resource_type": "topic", "resource_name": "a"}
+    about = rule | {"user": "root", "resource_type": "user", "resource_name": name}
+    tenants = [
+        {"name": "typed", "admins": [name]},
+        {"name": "default", "user_quotas": {name: {"request-rate": 1}}},
+        {"name": "default", "acls": [rule]},
+    ]
+    requests = [("POST", "apply", {"tenants": [tenant], "dry_run": True}, {}) for tenant in tenants] + [
+        ("POST", "tenants", {"name": "typed", "admins": [name]}, {}),
+        ("PATCH", "tenants/default", {"admins": ["root", name]}, {}),
+        ("PATCH", "tenants/default/quotas", {"request-rate": 1}, {"user": name}),
+        ("PATCH", "acls", {"add": [rule]}, {}),
+        ("PATCH", "acls", {"add": [about]}, {}),
+        ("PATCH", "acls", {"remove": [rule]}, {}),
+        ("PUT", "user-groups/staff", {"members": [name]}, {}),
+    ]
+    for number, (method, path, body, query) in enumerate(requests):
+        with pytest.raises(APIError) as failure:
+            AdminAPI.of(root).call(method, path, body, **query)
+        yield f"{method} {path} ({number})", str(failure.value)
+    entity = b"\0\0\0\1\0\0\0\1\0\4user" + struct.pack(">h", len(name)) + name.encode()
+    answer = root.raw_kafka().call_bytes(49, 0, entity + b"\0\0\0\1\0\7watches" + struct.pack(">dxx", 1))
+    # The protocol repeats the request's entity after the error.
+    yield "AlterClientQuotas", repr(answer.removesuffix(name.encode()))
+    admin = AdminClient(root.kafka_config())
+    acl = AclBinding("topic", "a", "literal", f"User:{name}", "*", "read", "allow")
+    yield "CreateAcls", str(admin.create_acls([acl])[acl].exception(60))
+
+
+def test_a_name_with_a_colon_needs_a_listed_prefix(site):
+    def allow(user):
+        return site.root.cli("acl", "add", "--topic=a", "--operation=read", "--allow", user, check=False)
+
+    assert allow("system:serviceaccount:shop:web").returncode == 0
+    assert "user.name.prefixes" in allow("oidc:ann").stderr
+    site.root.cli("cluster", "config", "set", "user.name.prefixes=oidc", "--yes")
+    assert allow("oidc:ann").returncode == 0
+
+    # Names that the tenant has stay usable, and can be removed.
+    site.root.cli("quota", "set", "request-rate=9", "--for-user", "system:serviceaccount:shop:web")
+    site.root.cli("acl", "remove", "--allow", "system:serviceaccount:shop:web", "--yes")
+    site.root.cli("user", "delete", "oidc:ann", "--yes")
+    assert ":" not in "".join(acl["user"] for acl in AdminAPI.of(site.root).items("acls"))
+
+
 def test_a_node_keeps_no_typed_secret(site, tmp_path):
     login, root, [node] = f"bob:{SECRET}", site.root, site.cluster.nodes
     shown = {}
@@ -195,10 +260,10 @@ def test_a_node_keeps_no_typed_secret(site, tmp_path):
             assert done.returncode != 0, done
             shown[f"{account}: {command}"] = done.stdout + done.stderr
         assert AdminAPI.of(account).status("POST", "users", {"name": login, "password": "x"}) in (400, 403)
-    for command in ("cluster secure --yes", "tenant update default", "tenant create typed"):
-        done = root.cli(*command.split(), "--admin", "root", "--admin", f"nobody:{SECRET}", check=False)
-        assert "without a password" in done.stderr, done
-        shown[command] = done.stdout + done.stderr
+    for name in (login, f"nobody:{SECRET}", f"{login}:more"):
+        for place, answer in name_a_user(root, name):
+            assert "without a password" in answer, (place, answer)
+            shown[f"{place} as {name[:7]}"] = answer
     (tmp_path / "password").write_text("wrong")
     for command, role in (("kv get a", "etcd"), ("topic list", "kafka"), ("flag list", "etcd")):
         flags = [*root.connection_flags(role), "--user", login, "--password-file", tmp_path / "password"]

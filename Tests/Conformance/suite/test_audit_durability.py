@@ -1,0 +1,93 @@
+"""An acknowledged change has its audit event, and an unavailable audit topic blocks no change."""
+
+import json
+
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from harness import wait_until
+from harness.admin import AdminAPI
+from harness.cache import client, with_cache
+from harness.kafka import wait_for_leaders
+from harness.raw_produce import partition_leader
+
+AUDIT = "__martlet_audit"
+UNWRITTEN = "a change is not in the audit log yet"
+
+
+def changes(tenants, node):
+    """A change on each path from a handler to a reply, by its action in the log. Each takes a new name."""
+    api, kafka = AdminAPI.of(tenants.admin, node), AdminClient(tenants.root.kafka_config())
+    etcd, cache = tenants.admin.etcd(node), client(tenants.root, node)
+
+    def add_role(name):
+        etcd.channel.unary_unary("/etcdserverpb.Auth/RoleAdd")(bytes([0x0A, len(name)]) + name.encode(), 30)
+
+    def create_tenant(name):
+        create = etcd.channel.unary_unary("/martlet.v1.Tenants/CreateTenant")
+        create(bytes([0x0A, len(name)]) + name.encode(), 30)
+
+    def create_topic(name):
+        kafka.create_topics([NewTopic(name, 1)])[name].result(60)
+
+    def delete_records(name):
+        wait_for_leaders(kafka, name)
+        [done] = kafka.delete_records([TopicPartition(name, 0, 0)]).values()
+        done.result(60)
+
+    return {
+        "RoleAdd": add_role,
+        "CreateTenant": create_tenant,
+        "CreateTopics": create_topic,
+        "DeleteRecords": delete_records,
+        "SetUserGroup": lambda name: api.put(f"user-groups/{name}", {"members": ["bob"]}),
+        "SetServicePolicy": lambda name: api.put(f"services/{name}/policy", {}),
+        "FlushCache": lambda _: cache.flushall(),
+        "FlushCache over HTTP": lambda _: api.delete("cache/keys"),
+    }
+
+
+def events(tenants, node):
+    listed = tenants.admin.cli("audit", "list", "-o", "json", "--outcome=succeeded", role="kafka", node=node)
+    return [json.loads(line) for line in listed.stdout.splitlines()]
+
+
+def test_a_crash_loses_no_acknowledged_change(make_cluster):
+    tenants = with_cache(make_cluster(1, secured=True, start=False))
+    [node] = tenants.cluster.nodes
+    names = [f"name-{number}" for number in range(4)]
+    wait_until(lambda: not node.metric("martlet_audit_events_pending"), "the audit topic")
+    start, unwritten = len(events(tenants, node)), []
+    made = changes(tenants, node)
+    for action, change in made.items():
+        for name in names:
+            change(name)
+            unwritten += [action] * int(node.metric("martlet_audit_events_pending"))
+    made["RoleAdd"]("last")
+    node.kill()
+    assert not unwritten
+
+    node.start()
+    found = events(tenants, node)[start:]
+    assert "last" in found[-1]["resource"]
+    for action in made:
+        assert sum(event["action"] == action.split()[0] for event in found) >= len(names), action
+
+
+def test_changes_go_to_the_node_log_while_the_topic_is_unavailable(make_cluster):
+    tenants = with_cache(make_cluster(3, secured=True, start=False))
+    cluster, kafka = tenants.cluster, AdminClient(tenants.root.kafka_config())
+    wait_for_leaders(kafka, AUDIT)
+    tenants.admin.cli("topic", "set", AUDIT, "--replicas=1", "--yes")
+    wait_until(lambda: len(wait_for_leaders(kafka, AUDIT)[0].replicas) == 1, "a single replica")
+    holder = partition_leader(cluster, AUDIT)
+    holder.stop()
+    node = cluster.running[0]
+    made = changes(tenants, node)
+    for action in ("SetUserGroup", "RoleAdd", "CreateTenant", "FlushCache"):
+        made[action]("outage")
+        assert any(UNWRITTEN in line and action in line for line in node.log.splitlines()), action
+
+    holder.start()
+    wait_until(lambda: not node.metric("martlet_audit_events_pending"), "the audit topic")
+    assert sum("outage" in event["resource"] for event in events(tenants, node)) == 3
