@@ -310,21 +310,23 @@ def test_no_batch_overtakes_one_that_was_rejected_during_a_deletion(tenants, acm
     create_topic(acme, name)
     raw = RawProducers(tenants, acme, name)
     assert [raw.send(producer, 0, b"old") for producer in (1, 2)] == [0, 0]
+    assert raw.send(2, 1, b"old") == 0
     interrupt(way, tenants, acme, name)
     raw.connect()
     assert raw.retry(3, 0, b"other") == 0
-    # Producer 1 went on counting. Producer 2 started again, so its second batch only seems to be the next.
-    assert [raw.send(1, 2, b"third"), raw.send(2, 1, b"b", later=1)] == [KafkaError.NOT_ENOUGH_REPLICAS] * 2
+    # Producer 1 went on counting. Producer 2 started again, so its third batch only seems to be the next.
+    assert [raw.send(1, 2, b"third"), raw.send(2, 2, b"c", later=1)] == [KafkaError.NOT_ENOUGH_REPLICAS] * 2
     assert [raw.retry(1, 1, b"second"), raw.send(1, 2, b"third")] == [0, 0]
-    assert [raw.send(2, 0, b"a", later=1), raw.send(2, 1, b"b", later=1)] == [0, 0]
-    old = [] if way == "recreate" else [b"old"] * 2
-    assert values(acme, name) == [*old, b"other", b"second", b"third", b"a", b"b"]
+    assert [raw.send(2, *each, later=1) for each in enumerate([b"a", b"b", b"c"])] == [0] * 3
+    old = [] if way == "recreate" else [b"old"] * 3
+    assert values(acme, name) == [*old, b"other", b"second", b"third", b"a", b"b", b"c"]
 
 
 def test_a_restored_topic_tells_a_retry_from_a_reused_sequence_number(tenants, acme, name):
     create_topic(acme, name)
     raw = RawProducers(tenants, acme, name)
     assert [raw.send(producer, 0, b"old") for producer in (1, 2, 3)] == [0, 0, 0]
+    assert raw.send(2, 1, b"old") == 0
     interrupt("restore", tenants, acme, name)
     raw.connect()
     assert [raw.send(1, 0, b"old"), raw.retry(1, 1, b"next")] == [0, 0]
@@ -335,7 +337,7 @@ def test_a_restored_topic_tells_a_retry_from_a_reused_sequence_number(tenants, a
     assert raw.send(2, 0, b"restarted twice", later=2) == KafkaError.UNKNOWN_PRODUCER_ID
     assert [raw.send(1, sequence, b"more") for sequence in range(2, 7)] == [0] * 5
     assert raw.send(1, 0, b"late", later=2) == KafkaError.UNKNOWN_PRODUCER_ID
-    assert values(acme, name) == [b"old"] * 3 + [b"next", b"restarted"] + [b"more"] * 5
+    assert values(acme, name) == [b"old"] * 4 + [b"next", b"restarted"] + [b"more"] * 5
 
 
 def pipeline(config, topic, acknowledged, stop):
