@@ -2,11 +2,9 @@
 
 import re
 
-import yaml
-
 from harness import ROOT
+from harness.tables import tables
 
-(SPECIFICATION,) = (ROOT / "Sources").rglob("openapi.yaml")
 # The node would connect to the address in the body.
 NOT_FUZZED = {"POST /nodes"}
 
@@ -29,7 +27,7 @@ def numeric_names(value, document, name=None):
 
 
 def test_every_operation_and_numeric_field_has_a_sample():
-    document = yaml.safe_load(SPECIFICATION.read_text())
+    document = tables()["openapi"]
     samples = "".join(path.read_text() for path in (ROOT / "Tests/Fuzz/Corpus").glob("live-*/sample-*"))
     missing = set()
     for path, item in document["paths"].items():

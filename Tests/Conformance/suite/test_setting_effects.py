@@ -13,6 +13,7 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 
 from harness import create_topic
 from harness.admin import AdminAPI, APIError
+from harness.tables import tables
 
 TESTS = Path(__file__).parents[2]
 
@@ -57,13 +58,11 @@ def test_each_keyspace_tenant_and_registry_setting_has_a_test(api):
     document = api.get("openapi.json")
     schemas = document["components"]["schemas"]
     update = document["paths"]["/tenants/{name}"]["patch"]["requestBody"]["content"]["application/json"]
-    stored = (TESTS.parent / "Sources/Features/SchemaRegistry/State/StoredRecords.swift").read_text()
-    registry = stored.partition("struct RegistrySettings")[2].partition("\n}")[0]
     accepted = {
         "keyspace": set(schemas["KeyspaceResource"]["properties"]) - {"name"},
         "tenant": update["schema"]["properties"],
         "quota": schemas["QuotaName"]["enum"],
-        "registry": re.findall(r"var (\w+): \w+\?", registry),
+        "registry": tables()["registry_settings"],
     }
     assert {f"{kind} {name}" for kind, names in accepted.items() for name in names} == set(EFFECTS)
     for file, test in map(str.split, EFFECTS.values()):

@@ -5,14 +5,17 @@
 $MARTLET names the binary, and $MARTLET_PROGRAMS the folder of the build that has the SDK's modules.
 """
 
+import functools
 import json
 import re
 import tempfile
 
 import grpc
 
-from harness import MARTLET, ROOT, Cluster, run
+from harness import MARTLET, Cluster, run
 from harness.admin import AdminAPI
+from harness.system import PROGRAMS
+from harness.tables import tables
 
 from . import symbols
 
@@ -56,13 +59,6 @@ def entries(lines):
     return {f"{subject} {part}".strip() for subject, _, parts in split for part in ("", *parts.split())}
 
 
-def _in_sources(file, pattern):
-    """The matches in the source files of that name, whichever module has them."""
-    return [
-        found for path in ROOT.glob(f"Sources/**/{file}") for found in re.findall(pattern, path.read_text())
-    ]
-
-
 def routes(node):
     """The routes that a plaintext node serves, with the query parameters of the admin API."""
     http, etcd = AdminAPI(f"http://{node.http}"), AdminAPI(node.url)
@@ -85,12 +81,12 @@ def routes(node):
             f"route {port} GET /{path}" for path in ("", *PROBES) if client.send("GET", f"/{path}")[0] == 200
         )
     # A malformed request shows that a method exists, without running it.
-    for name in _in_sources("GatewayRoutes.swift", r'"([a-z/-]+)": \.'):
+    for name in tables()["gateway_routes"]:
         for path in (f"/v3/{name}", f"/v3beta/{name}"):
             if etcd.send("POST", path, "?")[0] != 404:
                 yield f"route etcd POST {path}"
     channel = node.cluster.etcd().channel
-    for path in _in_sources("EtcdMethod.swift", r'"(/[\w.]+/\w+)"'):
+    for path in tables()["grpc_methods"]:
         try:
             next(channel.unary_stream(path)(b"\xff", timeout=60), None)
         except grpc.RpcError as error:
@@ -102,12 +98,18 @@ def routes(node):
 def metrics(node):
     """Each metric's type and labels, and whether an idle node has it."""
     exported = re.findall(r"^# TYPE (\w+)", node.get("/metrics")[1], re.M)
-    # test_reference.py compares this page with the node's table of metrics.
-    page = (ROOT / "docs/reference/metrics.md").read_text()
-    for name, kind, labels in re.findall(r"^\| `(\w+)` \| (\w+) \| (.*?) \|", page, re.M):
-        yield _line(f"metric {name} {kind}", re.findall(r"\w+", labels) + ["(idle)"] * (name in exported))
-    for name in _in_sources("*.swift", r"martlet_(?:mirror|operator|resilience)_\w+"):
-        yield f"metric {name}"
+    for metric in (metric for section in tables()["metrics"] for metric in section["metrics"]):
+        idle = ["(idle)"] * (metric["name"] in exported)
+        yield _line(f"metric {metric['name']} {metric['kind']}", metric["labels"] + idle)
+    yield from _other_metrics()
+
+
+@functools.cache
+def _other_metrics():
+    """The metrics of mirrors, the operator and the SDK, from the strings of their programs."""
+    programs = (MARTLET, PROGRAMS / "Operator", PROGRAMS / "OrderPipeline")
+    pattern = rb"martlet_(?:mirror|operator|resilience)_\w+"
+    return {f"metric {name.decode()}" for path in programs for name in re.findall(pattern, path.read_bytes())}
 
 
 if __name__ == "__main__":
