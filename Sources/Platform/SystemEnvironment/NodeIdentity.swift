@@ -80,15 +80,18 @@ struct NodeIdentity: Equatable {
 
     /// The contents of the file.
     var text: String {
+        // After a rollback, 0.2.0 would rewrite format 4 with one shard as a file that it cannot read.
+        let hasOneShard = shards.shardCount == 1
+        let isNewest = shards.spreadsCoordinators && !hasOneShard
         let file = IdentityFile(
-            format: shards.spreadsCoordinators ? Self.formatNewest : dataKey == nil ? 2 : 3,
+            format: isNewest ? 4 : dataKey != nil ? 3 : hasOneShard ? 1 : 2,
             cluster: String(cluster.number, radix: 16),
             node: String(node.number, radix: 16),
             name: name,
             boots: boots,
             incarnation: String(incarnation.number, radix: 16),
             guarded: isGuarded ? 1 : nil,
-            shards: shards.text,
+            shards: hasOneShard ? nil : shards.text,
             origin: origin,
             members: members,
             peers: peers,
@@ -170,7 +173,7 @@ private struct IdentityFile: Codable {
     var merged: String?
     var dataKey: String?
 
-    /// Reads the file of any release, and converts it to the newest format; the next start stores that.
+    /// Reads the file of any release, and converts it to the newest format.
     ///
     /// Formats 2 and 3 remain if there are several shards, because the coordinators' data is in the
     /// journal of the first. They differ in that 3 is encrypted.

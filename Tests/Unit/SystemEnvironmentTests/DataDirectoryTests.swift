@@ -182,7 +182,7 @@ import Testing
 
     @Test func aNewerFormatIsRefused() throws {
         _ = try open()
-        try rewrite { $0.replacingOccurrences(of: "\"format\" : 4", with: "\"format\" : 7") }
+        try rewrite { $0.replacingOccurrences(of: "\"format\" : 1", with: "\"format\" : 7") }
         #expect(throws: DataDirectoryError.newerFormat(path, found: 7, supported: 4)) { try open() }
     }
 

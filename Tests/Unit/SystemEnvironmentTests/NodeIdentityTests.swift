@@ -39,11 +39,11 @@ import Testing
 
     @Test(
         arguments: [
-            (1, nil, nil, 4), (3, nil, "k", 4), (2, "0:2", nil, 2), (3, "0:1,9:2", "k", 3),
+            (1, nil, nil, 1), (3, nil, "k", 3), (2, "0:2", nil, 2), (3, "0:1,9:2", "k", 3),
             (4, "0:2", nil, 4), (4, "0:2", "k", 4),
         ] as [(Int, String?, String?, Int)]
     )
-    func anOldFormatRemainsOnlyWhereTheCoordinatorsDependOnIt(
+    func onlyOldFormatsWithSeveralShardsKeepTheCoordinatorsAtHome(
         format: Int,
         shards: String?,
         key: String?,
@@ -51,7 +51,7 @@ import Testing
     ) throws {
         let identity = try #require(stored(format: format, shards: shards, key: key))
         #expect(identity.text.contains(#""format" : \#(written),"#))
-        #expect(identity.shards.spreadsCoordinators == (written == 4))
+        #expect(identity.shards.spreadsCoordinators == (format == 4 || shards == nil))
         #expect(identity.shards.text == shards ?? "0:1" && identity.dataKey == key)
         #expect(NodeIdentity(identity.text) == identity)
     }
