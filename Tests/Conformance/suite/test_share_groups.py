@@ -57,7 +57,7 @@ def test_the_first_jobs_of_an_added_partition_are_counted_and_delivered(acme, na
     produce(acme, name, [b"before"])
     configure(acme, name, {"share.auto.offset.reset": "latest"})
     assert queue(acme, "consume", name, name).stdout == ""
-    acme.cli("topic", "settings", name, "--partitions", "2", "--yes")
+    acme.cli("topic", "set", name, "--partitions", "2", "--yes")
     for partition in (0, 1):
         produce(acme, name, [b"%d" % partition] * 2, partition=partition)
     assert [each["lag"] for each in describe(acme, name)["partitions"]] == [2, 2]
@@ -91,7 +91,7 @@ def test_dead_letters_wait_while_their_author_may_not_write_them(tenants, acme, 
         for line in node.log.splitlines()
     )
     if loss == "delete-author":
-        queue(acme, "set", name, f"errors.deadletterqueue.topic.name={dead}")
+        queue(acme, "settings", name, f"errors.deadletterqueue.topic.name={dead}")
     else:
         acme.cli("acl", "remove", *rule, "--yes")
     assert wait_until(lambda: consume(acme, dead), "the dead letter")[0].value() == b"job"
