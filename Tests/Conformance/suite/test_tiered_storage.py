@@ -91,6 +91,7 @@ def tiered(make_module_cluster, s3):
         # Raft logs keep no more records than this, so a returning replica needs a snapshot.
         node.flags += ["--record-memory-bytes", "8MiB"]
     tenants = Tenants(cluster)
+    tenants.admin.cli("cluster", "config", "set", "log.retention.check.interval.ms=500")
     acme = tenants.create_tenant("acme")
     compacted = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}
     for name, config in {"events": {}, "transactions": {}, "state": compacted, "disabled": {}}.items():
