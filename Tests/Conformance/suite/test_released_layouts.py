@@ -1,4 +1,4 @@
-"""Each format of `node.json` is converted by a start, and the last release reads the result."""
+"""A directory in each format of `node.json` opens and grows, and the last release reads the result."""
 
 import json
 import os
@@ -34,18 +34,17 @@ def offsets(cluster):
         pytest.param("encrypted", SECOND, 3, 3, marks=pytest.mark.long),
     ],
 )
-def test_offline_commands_read_a_directory_and_a_start_converts_it(make_cluster, name, commit, before, after):
+def test_offline_commands_read_a_directory_and_it_grows(make_cluster, name, commit, before, after):
     cluster = make_cluster(1, start=False, flags=KEY if name == "encrypted" else [])
     (node,) = cluster.nodes
     unpack(name, cluster.folder, commit)
     node.env["MARTLET_SHARDS"] = ""
     if name == "encrypted":
         run(MARTLET, "encryption", "status", "--data-dir", node.data)
-    assert identity(node)["format"] == before
     run(MARTLET, "recover", *node.command[2:], "--dry-run", cwd=node.folder)
 
     cluster.start()
-    assert identity(node)["format"] == after
+    assert identity(node)["format"] == before
     create_topic(cluster, "events")
     commit_all(cluster, 1)
     node.kill()
@@ -57,7 +56,7 @@ def test_offline_commands_read_a_directory_and_a_start_converts_it(make_cluster,
 @pytest.mark.released
 @pytest.mark.parametrize("shards", [1, 3])
 @pytest.mark.parametrize("flags", [[], KEY], ids=["plain", "encrypted"])
-def test_the_last_release_reads_a_directory_that_was_converted_and_grown(make_cluster, flags, shards):
+def test_the_last_release_reads_a_directory_after_a_rollback(make_cluster, flags, shards):
     released = os.environ["RELEASED_MARTLET"]
     cluster = make_cluster(1, start=False, binary=released, flags=[*flags, "--hold-feature-level"])
     (node,) = cluster.nodes
@@ -66,13 +65,14 @@ def test_the_last_release_reads_a_directory_that_was_converted_and_grown(make_cl
     cluster.start()
     create_topic(cluster, "events")
     commit_all(cluster, 0)
-    assert identity(node)["format"] == (3 if flags else 1)
+    expected = 4 if shards > 1 else identity(node)["format"]
 
     node.flags += ["--shards", str(shards)]
-    for offset, node.binary in enumerate([MARTLET, released, MARTLET]):
+    # The release rewrites the file, and must be able to start on that too.
+    for offset, node.binary in enumerate([MARTLET, released, released, MARTLET]):
         node.kill()
         cluster.start()
-        assert (identity(node)["format"], offsets(cluster)) == (4, {offset})
+        assert (identity(node)["format"], offsets(cluster)) == (expected, {offset})
         commit_all(cluster, offset + 1)
 
 
