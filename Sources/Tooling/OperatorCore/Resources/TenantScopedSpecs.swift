@@ -26,7 +26,7 @@ extension CustomResource where Spec: TenantScopedSpec {
     ///
     /// The value `always` approves the deletion of records, and no other risk.
     public func requireApproval(of plan: ApplyResponse) throws(Outcome) {
-        var open = plan.plan ?? LossPlan(applying: plan.changes, .unknown)
+        var open = plan.plan
         let approval = metadata.annotations?[Marks.allowDataLoss]
         if approval == "always" {
             open.effects = []
