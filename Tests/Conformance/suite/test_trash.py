@@ -23,6 +23,7 @@ from harness.console import Console, chromium
 from harness.consumers import commit_offset, committed_offset
 from harness.kafka import wait_for_leaders
 from harness.mistakes import Shell
+from harness.mounts import small_disk, use_small_disk
 from harness.raw_produce import batch_frame, produce_once
 from harness.runbook import section, steps
 from harness.share import configure, describe, drain, share_consumer, take
@@ -428,6 +429,22 @@ def test_a_deletion_over_the_storage_quota_keeps_the_earlier_ones(tenants):
     produce(owner, "live", [b"more"])
     owner.cli("trash", "restore", "first")
     assert values(owner, "first") == records
+
+
+@pytest.mark.long
+def test_a_trash_over_its_quota_gives_way_before_the_disk_is_full(make_cluster):
+    cluster = make_cluster(1, start=False, flags=["--disk-reserve-bytes", str(8 << 20)])
+    use_small_disk(node := cluster.nodes[0], 256)
+    cluster.start()
+    for topic in ("first", "second"):
+        produce(cluster, create_topic(cluster, topic), [os.urandom(500_000) for _ in range(50)])
+        cluster.cli("topic", "delete", topic)
+    cluster.cli("quota", "set", "--tenant", "default", "storage=1MiB")
+    wait_until(lambda: trash(cluster)["second"]["bytes"], "the sizes to be reported")
+    disk = small_disk(node)
+    (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - (24 << 20)))
+    wait_until(lambda: was_purged(cluster, "first", "storage quota"), "the purge")
+    assert set(trash(cluster)) == {"second"}
 
 
 @pytest.mark.long
