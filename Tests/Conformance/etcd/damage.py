@@ -120,9 +120,10 @@ def _one_keyspace(checks):
                      run.returncode == 1 and "the keyspace two is halted" in run.stderr
                      and "martlet keyspace drop two" in run.stderr, (run.stdout, run.stderr))
         martlet("keyspace", "drop", "two", "--yes")
+        martlet("trash", "purge", "--all", "--yes")
         new.start(wait=False)
         run = martlet("cluster", "replace", "n3", new.peer)
-        checks.check("damage: and goes on once it is dropped",
+        checks.check("damage: and goes on once it is dropped and purged",
                      run.returncode == 0 and "removed n3" in run.stdout, (run.stdout, run.stderr))
 
 
