@@ -161,7 +161,7 @@ def _node(checks, folder):
         checks.equal("command line, the HTTP address serves too",
                      run("kv", "get", "bytes", "--values-only", "--endpoints", http)[0],
                      b"a\xc3\xbf\n")
-        code, log = node.stop()
+        code, log = node.end()
         checks.check("command line, Ctrl-C ends a node in order", code == 0, log)
         checks.check("command line, and it says so", "msg=stopped" in log, log)
     with Started(folder, *words) as node:
@@ -169,7 +169,7 @@ def _node(checks, folder):
         checks.equal("command line, what was written is there",
                      run("kv", "get", "bytes", "--values-only", "--endpoints", etcd)[0],
                      b"a\xc3\xbf\n")
-        checks.equal("command line, SIGTERM ends it, too", node.stop(signal.SIGTERM)[0], 0)
+        checks.equal("command line, SIGTERM ends it, too", node.end(signal.SIGTERM)[0], 0)
 
 
 def _directories(checks, folder, directory, members):
@@ -227,7 +227,7 @@ def _log(checks, folder):
         node.banner("Ready.")
         # Its leadership is a line of the log; it comes before the first healthy answer.
         _wait_healthy(http)
-        lines = [json.loads(line) for line in node.stop()[1].splitlines()]
+        lines = [json.loads(line) for line in node.end()[1].splitlines()]
     messages = [line["msg"] for line in lines]
     # Leadership may be had before everything listens.
     checks.check("command line, a JSON log tells of start and end",
@@ -235,7 +235,7 @@ def _log(checks, folder):
     checks.check("command line, and tells who leads", "became leader" in messages, messages)
     with Started(folder, *words, "--log-level", "warn") as node:
         node.banner("Ready.")
-        checks.equal("command line, a log from warnings on is silent", node.stop(), (0, ""))
+        checks.equal("command line, a log from warnings on is silent", node.end(), (0, ""))
 
 
 def _wait_healthy(http, seconds=30):

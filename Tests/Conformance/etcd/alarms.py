@@ -8,7 +8,7 @@ import urllib.request
 import etcd3.etcdrpc as rpc
 
 from harness import etcd_program
-from harness.scenarios import launch
+from harness.scenarios import at_once, launch
 from raw import Stubs, answer
 
 # etcd rounds its file to pages and grows it in steps, so only behaviour is compared, not sizes.
@@ -178,8 +178,7 @@ def survives_restarts(checks):
 
 
 def compare(checks, system):
-    theirs = observe("etcd")
-    ours = observe(system)
+    ours, theirs = at_once(observe, (system, "etcd"))
     for name, value in theirs.items():
         if name in LATER and system == "martlet":
             checks.check(f"alarms: {name}", LATER[name](ours[name]), ours[name])

@@ -14,7 +14,7 @@ import etcd3.etcdrpc as rpc
 import grpc
 
 import observed
-from harness.scenarios import launch
+from harness.scenarios import at_once, launch
 from observed import Observed
 from raw import Stubs, answer, without_ids
 
@@ -302,11 +302,14 @@ class Reflector:
         found, _, revision = storage.pages(prefix, 50)
         self.copy = {pair.key: (pair.mod_revision, pair.value) for pair in found}
         self.watch = storage.watch(prefix, revision)
+        self.listed = revision
 
     def settled(self, revision):
         """The copy once the watch has told that it has reached this revision."""
         self.watch.ask_progress()
-        self.watch.wait(lambda watch: any(mark >= revision for mark in watch.bookmarks))
+        # A watch that begins after the newest revision is told no progress.
+        seconds = 10 if revision > self.listed else 1
+        self.watch.wait(lambda watch: any(mark >= revision for mark in watch.bookmarks), seconds)
         for event in self.watch.events:
             if event.type == 1:
                 self.copy.pop(event.kv.key, None)
@@ -418,7 +421,5 @@ def compare(checks, system):
                 found = Storage(cluster).next.maintenance.Status(rpc.StatusRequest(), timeout=30)
                 version = [int(part) for part in found.version.split(".")]
                 checks.check(f"{name}: progress is asked for", version >= [3, 6, 0], version)
-    with launch("etcd", 3) as cluster:
-        theirs = leaderless(cluster)
-    with launch(system, 3) as cluster:
-        observed.compare(checks, "apiserver, without a leader", leaderless(cluster), theirs)
+    with launch(system, 3) as ours, launch("etcd", 3) as theirs:
+        observed.compare(checks, "apiserver, without a leader", *at_once(leaderless, (ours, theirs)))

@@ -8,13 +8,12 @@ import shlex
 import subprocess
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import etcd3.etcdrpc as rpc
 
 from harness import etcd_program
-from harness.scenarios import launch
+from harness.scenarios import at_once, launch
 from raw import without_ids
 
 SCRIPT = Path(__file__).with_name("etcdctl.script")
@@ -294,8 +293,7 @@ def compare_step(checks, name, step, ours, theirs):
         _, errors, code = ours.run(step)
         checks.check(f"{name}: refused", step.refusal in errors and code != 0, errors)
         return
-    with ThreadPoolExecutor(2) as at_once:
-        a, b = at_once.map(lambda run: of_the_cluster(step.words, run.run(step)), (ours, theirs))
+    a, b = at_once(lambda run: of_the_cluster(step.words, run.run(step)), (ours, theirs))
     if a != b and step.reason:
         print(f"differs {name} ({step.reason})")
         return
@@ -306,9 +304,13 @@ def compare(checks, system, script=SCRIPT):
     steps = parse(script.read_text())
     if system == "etcd":
         steps = [step for step in steps if not step.refusal]
-    for version, binary in VERSIONS.items():
+
+    def play(version):
+        binary = VERSIONS[version]
         with launch("etcd") as theirs, launch(system) as ours:
             runs = Run(binary, ours.etcd_addresses[0]), Run(binary, theirs.etcd_addresses[0])
             for step in steps:
                 name = f"etcdctl {version} line {step.line}: {step.text[:70]}"
                 compare_step(checks, name, step, *runs)
+
+    at_once(play, VERSIONS)

@@ -119,10 +119,13 @@ def calls(system):
 
 
 def watch(endpoint, request, count):
-    """So many messages of a watch, by curl."""
+    """The first message of a watch by curl, and then so many events or other messages."""
     command = ["curl", "-sN", "-m", "20", f"http://{endpoint}/v3/watch", "-d", json.dumps(request)]
     process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
-    lines = [process.stdout.readline() for _ in range(count)]
+    lines = [process.stdout.readline()]
+    while count > 0 and lines[-1]:
+        lines.append(process.stdout.readline())
+        count -= max(1, lines[-1].count('"kv"'))
     process.terminate()
     process.wait(10)
     process.stdout.close()
@@ -139,7 +142,7 @@ def watches(system):
         history = watch(endpoint, {"create_request": {"key": A, "start_revision": "2"}}, 2)
         live = []
         create = {"createRequest": {"key": A, "prevKv": True, "startRevision": "4"}}
-        watcher = threading.Thread(target=lambda: live.extend(watch(endpoint, create, 3)))
+        watcher = threading.Thread(target=lambda: live.extend(watch(endpoint, create, 2)))
         watcher.start()
         put("3")
         ask(connection, "kv/deleterange", {"key": A})
@@ -147,7 +150,7 @@ def watches(system):
         # One by one or together: only what happened counts.
         events = [event for told in live for event in told["result"].get("events", [])]
         ask(connection, "kv/compaction", {"revision": 4})
-        compacted = watch(endpoint, {"create_request": {"key": A, "start_revision": "2"}}, 2)
+        compacted = watch(endpoint, {"create_request": {"key": A, "start_revision": "2"}}, 1)
         connection.close()
         return history, events, compacted
 

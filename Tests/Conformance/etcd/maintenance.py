@@ -8,7 +8,7 @@ import etcd3.etcdrpc as rpc
 import grpc
 
 from harness import MARTLET, etcd_program
-from harness.scenarios import launch, new_cluster
+from harness.scenarios import at_once, launch, new_cluster
 from raw import Stubs, answer
 
 KEYS = 3000
@@ -247,7 +247,7 @@ def leads(cluster, node, seconds=20):
 
 
 def compare(checks, system):
-    theirs, ours = moves("etcd"), moves(system)
+    theirs, ours = at_once(moves, ("etcd", system))
     for name, value in theirs.items():
         checks.equal(f"move-leader: {name}", ours.get(name), value)
     forgets(checks, system)

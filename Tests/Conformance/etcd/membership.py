@@ -15,7 +15,7 @@ import etcd3.etcdrpc as rpc
 import grpc
 
 from harness import MARTLET, etcd_program, free_address
-from harness.scenarios import eventually, launch
+from harness.scenarios import at_once, eventually, launch
 from rolling_restart import PREFIX, Writer, stored
 
 
@@ -343,7 +343,7 @@ def replaced_while_one_is_down(checks):
 
 
 def compare(checks, system):
-    ours, theirs = refusals(system), refusals("etcd")
+    ours, theirs = at_once(refusals, (system, "etcd"))
     for mine, other in zip(ours, theirs):
         checks.equal(f"membership: {mine[0]}", mine, other)
     checks.equal("membership: as many answers", len(ours), len(theirs))

@@ -9,7 +9,7 @@ import etcd3
 import grpc
 
 import observed
-from harness.scenarios import launch
+from harness.scenarios import at_once, launch
 from observed import Observed
 
 
@@ -279,9 +279,11 @@ def quiet(failure):
 
 def compare(checks, system):
     threading.excepthook = quiet
-    for count in (1, 3):
-        with launch("etcd", count) as cluster:
-            theirs = exercise(cluster)
-        with launch(system, count) as cluster:
-            ours = exercise(cluster)
-        observed.compare(checks, f"python etcd3, {count} nodes", ours, theirs)
+
+    def seen(kind):
+        with launch(*kind) as cluster:
+            return exercise(cluster)
+
+    found = at_once(seen, [(system, 1), ("etcd", 1), (system, 3), ("etcd", 3)])
+    observed.compare(checks, "python etcd3, 1 node", *found[:2])
+    observed.compare(checks, "python etcd3, 3 nodes", *found[2:])

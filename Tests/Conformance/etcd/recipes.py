@@ -9,7 +9,7 @@ import time
 import etcd3.etcdrpc as rpc
 import grpc
 
-from harness.scenarios import launch
+from harness.scenarios import at_once, launch
 from etcdctl import VERSIONS, Running
 from raw import Stubs, without_ids
 from recipes_wire import Recipes, election
@@ -365,7 +365,7 @@ def etcdctl_recipes(checks, system, version):
 
 def compare(checks, system):
     for scene in SCENES:
-        ours, theirs = play(system, scene), play("etcd", scene)
+        ours, theirs = at_once(lambda each: play(each, scene), (system, "etcd"))
         name = scene.__name__.replace("_", " ")
         checks.check(f"{name}: {len(theirs)} answers", ours == theirs, difference(ours, theirs))
     contend(checks, system, 1, kill=False)

@@ -1,6 +1,6 @@
 """Kafka's Python clients and kcat. The programs are in Tests/Conformance/kafka."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 import pytest
 
@@ -13,11 +13,18 @@ PROGRAMS = [
     "codecs_client", "compaction_client", "confluent_transactions", "kafka_python_transactions",
     "aiokafka_transactions",
 ]  # fmt: skip
+# Each join and each step of a rebalance waits for one of these.
+QUICK_GROUPS = [
+    "group.initial.rebalance.delay.ms=500",
+    "group.consumer.min.heartbeat.interval.ms=500",
+    "group.consumer.heartbeat.interval.ms=500",
+]
 
 
 @pytest.fixture(scope="module", params=[1, 3], ids=["1_node", "3_nodes"])
-def cluster(request: pytest.FixtureRequest, make_module_cluster: Callable) -> Cluster:
+def cluster(request: pytest.FixtureRequest, make_module_cluster: Callable) -> Iterator[Cluster]:
     with make_module_cluster(request.param) as made:
+        made.cli("cluster", "config", "set", *QUICK_GROUPS)
         yield made
 
 

@@ -7,6 +7,7 @@ import resource
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from types import ModuleType
 from unittest import mock
@@ -39,6 +40,13 @@ def new_cluster(system: str, count: int = 1, flags: Iterable[str] = ()) -> Clust
 def launch(system: str, count: int = 1, flags: Iterable[str] = ()) -> Cluster:
     """A cluster whose nodes all answer reads."""
     return new_cluster(system, count, flags).boot()
+
+
+def at_once(function: Callable, items: Iterable) -> list:
+    """Like `map`, with a thread for each item, so that their waits overlap."""
+    items = list(items)
+    with ThreadPoolExecutor(len(items)) as pool:
+        return list(pool.map(function, items))
 
 
 def eventually(condition: Callable[[], object], seconds: float = 30) -> object:
