@@ -48,6 +48,7 @@ import Testing
         "remote.storage.region": "test_tiering_faults.py",
         "sasl.enabled.mechanisms": "BrokerSettingTests",
         "ssl.principal.mapping.rules": "test_kafka_principals.py",
+        "user.name.prefixes": "test_typed_secrets.py",
     ]
 
     private let broker = Broker()
