@@ -9,7 +9,7 @@ import etcd3
 import grpc
 
 import observed
-from harness.scenarios import at_once, launch
+from harness.scenarios import at_once, eventually, launch
 from observed import Observed
 
 
@@ -195,7 +195,8 @@ def maintenance(client, seen):
 def upkeep(client, seen):
     """Hashes and files are each system's own, so only what holds of both is noted."""
     seen.note("defragment", client.defragment())
-    seen.note("hash", client.hash() == client.hash() != 0)
+    # A busy member of etcd may still change its file between two calls.
+    seen.note("hash", eventually(lambda: client.hash() == client.hash() != 0, 10))
     saved = io.BytesIO()
     client.snapshot(saved)
     content = saved.getvalue()
