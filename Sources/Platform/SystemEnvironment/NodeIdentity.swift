@@ -184,7 +184,9 @@ private struct IdentityFile: Codable {
         guard var file = try? decoder.decode(IdentityFile.self, from: text.utf8) else { return nil }
         switch (file.format, file.shards, file.dataKey) {
         case (1, nil, nil), (3, nil, .some): (file.format, file.shards) = (4, "0:1")
-        case (2, .some, nil), (3, .some, .some), (4..., _, _): break
+        case (2, .some, nil), (3, .some, .some), (4, _, _): break
+        // A newer file is only rejected, so its layout does not matter.
+        case (5..., _, _): file.shards = "0:1"
         default: return nil
         }
         return file
