@@ -141,16 +141,20 @@ public final class Node: Sendable {
             throw error
         }
         self.listeners = listeners
-        await host.backups.cleanUpAfterRestart()
-        if let schedule = configuration.backupSchedule {
-            let interval = Duration.nanoseconds(schedule.intervalNanoseconds)
-            await host.backups.schedule(every: interval, keeping: schedule.keptCount)
-        }
+        await Self.startBackups(on: host, configuration)
         self.configuration = configuration
         self.certificates = startup.certificates
         self.log = log
         self.directory = directory
         self.host = host
+    }
+
+    private static func startBackups(on host: ShardHost, _ configuration: NodeConfiguration) async {
+        await host.backups.cleanUpAfterRestart()
+        if let schedule = configuration.backupSchedule {
+            let interval = Duration.nanoseconds(schedule.intervalNanoseconds)
+            await host.backups.schedule(every: interval, keeping: schedule.keptCount)
+        }
     }
 
     private static func beginLogging(

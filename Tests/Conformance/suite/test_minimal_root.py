@@ -41,7 +41,7 @@ def root(base, tmp_path):
     run("cp", "-a", f"{base}/.", scratch.path)
     scratch.path.chmod(0o755)
     assert not (scratch / BUNDLE).exists()
-    # Only a development build needs the Swift runtime.
+    # Only a debug build needs the Swift runtime.
     assert all((scratch / name).exists() or "swift" in name for name in shared_libraries())
     yield scratch
     shutil.rmtree(scratch.path)

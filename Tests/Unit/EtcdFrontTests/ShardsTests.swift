@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletController
 import MartletEtcdWire
 import MartletGroups
 import MartletHTTP2Wire
@@ -19,6 +20,14 @@ import Testing
     private func node(_ settings: EtcdFrontSettings = EtcdFrontSettings()) -> Node {
         let node = Node(settings: settings, shardCount: 3)
         node.found()
+        return node
+    }
+
+    private func nodeWithoutTrash() -> Node {
+        let node = node()
+        let setting = TopicSetting(name: Trash.retentionSetting, value: "0")
+        node.shard.propose(.clusterConfigured(ClusterConfigChange(settings: [setting])))
+        node.turn()
         return node
     }
 
@@ -232,7 +241,7 @@ import Testing
     }
 
     @Test func trafficIsCountedOnceAndForgottenWithItsKeyspace() throws {
-        let node = node()
+        let node = nodeWithoutTrash()
         let clients = try clients(of: node)
         let fields = try create("a", clients[0])
         let put = PutRequest(key: "k", value: "v")
@@ -252,7 +261,7 @@ import Testing
     }
 
     @Test func theResolverForgetsDroppedKeyspaces() throws {
-        let node = node()
+        let node = nodeWithoutTrash()
         let client = try clients(of: node)[0]
         let resolver = KeyspaceResolver(node.front.context)
         var resolvedCount = 0

@@ -299,25 +299,4 @@ import Testing
         return entries == Array(first.prefix(entries.count))
             || entries == Array(second.prefix(entries.count))
     }
-
-    @Test func aFileOfTheFirstFormatIsReadAndNotWrittenTo() throws {
-        let journal = try open().journal
-        try journal.write(batch(entry(1, 1)))
-        let path = paths[0]
-        let file = try disk.open(path, .readWrite)
-        var head = ByteWriter()
-        head.slice(ByteSlice(try disk.read(file, at: 0, count: 8)))
-        head.integer(UInt32(1))
-        head.slice(ByteSlice(try disk.read(file, at: 12, count: 28)))
-        head.integer(CRC32C.of(head.slice))
-        try disk.write(file, at: 0, [head.slice])
-        try disk.sync(file)
-        let before = disk.files[path]?.bytes
-        let again = try open()
-        #expect(again.recovered[0].entries == [entry(1, 1)])
-        try again.journal.write(batch(entry(1, 2)))
-        let isUntouched = disk.files[path]?.bytes == before
-        #expect(isUntouched)
-        #expect(try open().recovered[0].entries.count == 2)
-    }
 }

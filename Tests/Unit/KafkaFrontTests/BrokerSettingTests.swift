@@ -157,11 +157,10 @@ extension Broker {
         for setting in ClusterSetting.all {
             values[setting.name] = ClusterSettings().describe(setting, voters: 1).value
         }
-        // The rest is for the internal settings.
-        #expect(
-            try broker.configure(values) == .none
-                && values.count <= ControllerLimits.topicSettingsMax - 5
-        )
+        #expect(try broker.configure(values) == .none)
+        // The throttle is stored elsewhere, and the rest of the room is for the internal settings.
+        try #require(values.removeValue(forKey: "leader.replication.throttled.rate") != nil)
+        #expect(values.count <= ControllerLimits.topicSettingsMax - 5)
     }
 
     /// All results but the last are those of Kafka 3.9's `SslPrincipalMapper`.

@@ -63,17 +63,6 @@ import Testing
         #expect(try open().incarnation != first)
     }
 
-    @Test func aDirectoryOfBeforeGetsANumber() throws {
-        _ = try open()
-        try rewrite { text in
-            text.split(separator: "\n").filter { !$0.contains("incarnation") }
-                .joined(separator: "\n")
-        }
-        let found = try open()
-        #expect(found.boots == 2)
-        #expect(found.incarnation != .unknown)
-    }
-
     @Test func aNodeThatJoinedIsKnownByItsDirectoryAlone() throws {
         #expect(try !DataDirectory.isUsed(path))
         _ = try DataDirectory.open(

@@ -43,7 +43,7 @@ public struct MirrorUpdate: Sendable, Equatable {
     /// Ends the mirror and starts the leases' clocks.
     public var promote: Bool
     /// Raises a copy's revision to at least this, which compacts its history, and promotes a copy that
-    /// keeps revisions; it must be the only field, and below feature level 14 the request only reads.
+    /// keeps revisions; it must be the only field.
     public var revisionFloor: Int64
 
     public init(
