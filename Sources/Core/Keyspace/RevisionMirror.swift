@@ -18,9 +18,6 @@ public struct RevisionMirror: Sendable, Equatable {
 
 extension ImportKeyspaceRequest {
     /// The revision floor, if the request has nothing else.
-    ///
-    /// An older node takes such a request for a read, so it never proposes one that replicas would apply
-    /// differently.
     public var revisionFloor: Int64? {
         guard step == nil, let floor = mirror?.revisionFloor, floor != 0 else { return nil }
         return mirror == MirrorUpdate(revisionFloor: floor) ? floor : nil
