@@ -40,7 +40,11 @@ struct Recover: AsyncParsableCommand {
         Descriptors.raiseLimit()
         Descriptors.share(amongNodes: from.count + 1)
         do {
-            let recovery = try await OfflineRecovery(configuration, from: from)
+            let recovery = try await OfflineRecovery(
+                configuration,
+                from: from,
+                isDryRun: confirmation.dryRun
+            )
             defer { recovery.close() }
             try await carryOut(recovery)
         } catch let error as CLIError {

@@ -21,22 +21,37 @@ public struct OfflineRecovery {
     public var reportPath: String { survivors.own.directory.forcedReportPath }
 
     /// Reads the directories as a start does, which changes no group's contents.
+    ///
+    /// With `isDryRun`, `node.json` stays as it is, and ``run()`` must not be called.
     public init(
         _ given: NodeConfiguration,
         from paths: [String],
+        isDryRun: Bool = false,
         on machine: any NodeMachine = SystemMachine()
     ) async throws(CLIError) {
         let log = given.log.open(node: given.name)
-        var configuration = try given.resuming(Self.membership(in: given.dataDirectory))
+        let recorded = try Self.membership(in: given.dataDirectory)
+        var configuration = try given.resuming(recorded)
         configuration.forcesNewCluster = true
         let tls = try CertificateStore(configuration, log: log).peer
         let keys = try await UnlockedKeys.forNode(configuration)
         configuration.shardCount = nil
-        let directory = try DataDirectory.open(
-            for: configuration,
-            shards: .automatic(1),
-            keys: keys?.directoryKeys
-        )
+        // `open` rejects another node's directory before it writes.
+        let isOwn =
+            recorded.node == configuration.id
+            && recorded.cluster == configuration.cluster(from: recorded.origin)
+        let directory: DataDirectory
+        if isDryRun, isOwn {
+            directory = try DataDirectoryError.explained { () throws(DataDirectoryError) in
+                try DataDirectory.openCopy(given.dataDirectory, keys: keys?.directoryKeys)
+            }
+        } else {
+            directory = try DataDirectory.open(
+                for: configuration,
+                shards: .automatic(1),
+                keys: keys?.directoryKeys
+            )
+        }
         let members = try Self.members(in: paths, for: configuration, directory)
         let own = try await SurvivorDirectory(
             directory,
