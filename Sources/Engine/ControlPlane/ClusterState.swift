@@ -26,6 +26,7 @@ struct NodeKnowledge: Sendable, Equatable {
     var removedNodes: [NodeID] = []
     var commonLevel: FeatureLevel
     var awaitsUpgrade = false
+    var lagsBehindUpgrade = false
     var knowsAllNodes = false
     var startIndex = LogIndex.zero
     var isReplaying = true
@@ -89,12 +90,15 @@ public final class ClusterState {
     /// Whether a member is registered below the previous release's level, which holds back all commands.
     public var awaitsUpgrade: Bool { view.local.awaitsUpgrade }
 
+    /// Whether a peer has reported that the upgrade which this node awaits has already happened.
+    public var lagsBehindUpgrade: Bool { view.local.lagsBehindUpgrade }
+
     /// Whether peers may run an earlier release: only while the cluster may be at the previous one's level.
     ///
     /// The handshake cannot tell 0.2 from the releases before it, so the registered levels do.
     public var acceptsEarlierReleases: Bool {
         // The start of the log has the levels from before earlier upgrades.
-        if awaitsUpgrade { return isReplaying && !hasAppliedKnownCommits }
+        if awaitsUpgrade { return lagsBehindUpgrade || isReplaying && !hasAppliedKnownCommits }
         return commonLevel == .previousRelease || image.takes(.previousRelease, of: nil)
     }
 

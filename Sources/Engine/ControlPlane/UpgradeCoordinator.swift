@@ -22,8 +22,11 @@ public final class UpgradeCoordinator {
     /// Whether the node was started with `--hold-feature-level`, and no finalization has reached it.
     public var isHolding = false
 
-    /// What the nodes that hold a lower level say they support.
+    /// What the nodes say they support while the cluster's level is lower.
     private var announced: [NodeID: (level: FeatureLevel, at: Tick)] = [:]
+
+    /// When a peer last reported that the cluster is at the previous release's level.
+    private var levelReportedAt = Tick.zero
 
     /// The tick until which this node repeats a finalization.
     private var finalizingUntil: Tick?
@@ -46,7 +49,7 @@ public final class UpgradeCoordinator {
     public var levelToRegister: FeatureLevel? {
         guard isHolding else { return ownLevel }
         guard cluster.knowsAllNodes, !cluster.isReplaying else { return nil }
-        guard !cluster.awaitsUpgrade else { return ownLevel }
+        guard !cluster.awaitsUpgrade else { return cluster.lagsBehindUpgrade ? nil : ownLevel }
         let image = cluster.image
         let held = image.node(engine.context.node)?.level ?? image.level ?? ownLevel
         return min(max(held, .previousRelease), ownLevel)
@@ -55,10 +58,7 @@ public final class UpgradeCoordinator {
     /// The highest level that a node's version supports; nil if the node has never started.
     public func supportedLevel(of node: NodeID) -> FeatureLevel? {
         guard node != engine.context.node else { return ownLevel }
-        let lifetime = Limits.ticksBetweenStatusNotes * Limits.reportsMissedMax
-        if let note = announced[node], engine.context.tick <= note.at + lifetime {
-            return note.level
-        }
+        if let note = announced[node], isRecent(note.at) { return note.level }
         return cluster.image.node(node)?.level
     }
 
@@ -72,7 +72,7 @@ public final class UpgradeCoordinator {
         guard blocking.isEmpty else { return blocking }
         isHolding = false
         finalizingUntil = engine.context.requestDeadline
-        for node in lowerNodes { send(.finalizeLevel, to: node) }
+        for node in lowerNodes { askToFinalize(node) }
         return []
     }
 
@@ -80,7 +80,12 @@ public final class UpgradeCoordinator {
         guard note.count >= 2 else { throw .malformed("a level note without a level") }
         let level = FeatureLevel(note[1])
         if ShardNoteKind(of: note) == .supportedLevel {
-            if cluster.image.member(node) != nil { announced[node] = (level, engine.context.tick) }
+            guard cluster.image.member(node) != nil else { return }
+            announced[node] = (level, engine.context.tick)
+            if cluster.awaitsUpgrade, note.count > 2, FeatureLevel(note[2]) == .previousRelease {
+                levelReportedAt = engine.context.tick
+                cluster.local.lagsBehindUpgrade = true
+            }
         } else if level == ownLevel {
             isHolding = false
         }
@@ -89,12 +94,28 @@ public final class UpgradeCoordinator {
     func tick() {
         let tick = engine.context.tick
         guard tick.number % UInt64(Limits.ticksBetweenStatusNotes) == 0 else { return }
-        if cluster.awaitsUpgrade { return raiseAbsentMembers() }
-        if isHolding, lowerNodes.contains(engine.context.node) {
-            for peer in cluster.peers { send(.supportedLevel, to: peer) }
+        if cluster.lagsBehindUpgrade, !isRecent(levelReportedAt) {
+            cluster.local.lagsBehindUpgrade = false
         }
+        if cluster.awaitsUpgrade { return raiseAbsentMembers() }
+        announceLevels()
         guard let end = finalizingUntil, tick <= end else { return }
-        for node in lowerNodes { send(.finalizeLevel, to: node) }
+        for node in lowerNodes { askToFinalize(node) }
+    }
+
+    /// During a rolling upgrade, tells the peers this version's level, and then the cluster's if it is known.
+    ///
+    /// A peer that missed the previous upgrade needs the latter, because it refuses a leader of that release.
+    private func announceLevels() {
+        guard let level = cluster.image.level, level < ownLevel else { return }
+        var note: [UInt8] = [ShardNoteKind.supportedLevel.rawValue, ownLevel.number]
+        if !cluster.isReplaying { note.append(level.number) }
+        for peer in cluster.peers { engine.peers.send(.note(ByteSlice(note)), to: peer) }
+    }
+
+    private func isRecent(_ tick: Tick) -> Bool {
+        let lifetime = Limits.ticksBetweenStatusNotes * Limits.reportsMissedMax
+        return engine.context.tick <= tick + lifetime
     }
 
     /// On the control leader, registers this version's level for the members that missed a full-stop upgrade.
@@ -116,7 +137,8 @@ public final class UpgradeCoordinator {
         cluster.image.nodes.filter { $0.level < ownLevel }.map(\.id)
     }
 
-    private func send(_ kind: ShardNoteKind, to node: NodeID) {
-        engine.peers.send(.note(ByteSlice([kind.rawValue, ownLevel.number])), to: node)
+    private func askToFinalize(_ node: NodeID) {
+        let note: [UInt8] = [ShardNoteKind.finalizeLevel.rawValue, ownLevel.number]
+        engine.peers.send(.note(ByteSlice(note)), to: node)
     }
 }

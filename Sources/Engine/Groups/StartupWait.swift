@@ -43,9 +43,10 @@ public enum StartupWait: Sendable, Equatable {
     public var fix: String {
         switch self {
         case .upgrade:
-            "stop every node that runs an earlier release, and start it with this one; a majority is "
-                + "enough if the rest stay down. If they run 0.2, you can instead return this node to it, and "
-                + "finalize that upgrade first; see docs/operations/upgrade.md"
+            "if the other nodes report feature level 15, this node only missed that step: upgrade one more "
+                + "node. Otherwise, stop every node that runs an earlier release, and start it with this one; "
+                + "a majority is enough. If they run 0.2, you can instead start this node with 0.2, even if it "
+                + "has just joined, and finalize that upgrade first; see docs/operations/upgrade.md"
         case .admittingMembers:
             "\(Self.connect); if they have left the cluster since, remove this member, add it "
                 + "again, and start it with an empty --data-dir"

@@ -29,6 +29,18 @@ def restart(node, binary, loads):
     wait_for_progress(loads, f"with {node} running {binary}")
 
 
+def start_with(node, binary):
+    node.stop()
+    node.binary = binary
+    node.start(wait=False)
+
+
+def new_cli(cluster, *words, node=None):
+    """Runs this version's command, whichever the cluster has, and does not check its status."""
+    _, *words = cluster.cli_command(*words, node=node)
+    return run(MARTLET, *words, env={"MARTLET_PASSWORD": PASSWORD}, check=False)
+
+
 def levels(cluster):
     status = json.loads(cluster.cli("cluster", "upgrade", "status", "-o", "json").stdout)
     return status["level"], status["newest_level"]
@@ -51,19 +63,21 @@ def test_nodes_below_the_last_releases_level_are_refused(make_cluster):
     cluster = stored_cluster(make_cluster, FIRST, binary=released, flags=[HOLD]).start()
     first, second, third = cluster.nodes
 
-    def start_with(node, binary):
-        node.stop()
-        node.binary = binary
-        node.start(wait=False)
-
     def put(node, key):
         wait_until(lambda: cluster.etcd(node).put(key, b"v"), f"a put on {node}", ignore=grpc.RpcError)
+
+    added = new_cli(cluster, "cluster", "add", "localhost:1")
+    assert added.returncode == 1 and "too old" in added.stderr, added.stderr
 
     start_with(first, MARTLET)
     wait_until(lambda: "The peer is too old" in first.log, "the refusal")
     wait_until(lambda: "upgrade this node" in second.log, "the old node's message")
     status, body = wait_until(lambda: first.get("/readyz"), "a probe", ignore=OSError)
     assert status == 503 and "too old for a rolling upgrade" in body, body
+    report = new_cli(cluster, "cluster", "upgrade", "status", node=first).stdout
+    assert f"feature level {FEATURE_LEVELS[FIRST]}, which is too old" in report, report
+    report = new_cli(cluster, "doctor", node=first).stdout
+    assert "too old" in report and "lost-quorum" not in report, report
     put(second, b"by the old majority")
     start_with(first, released)
     put(first, b"after a rollback")
@@ -84,6 +98,49 @@ def test_nodes_below_the_last_releases_level_are_refused(make_cluster):
         assert cluster.etcd(third).get(key) == b"v"
     for prefix, expected in manifest(FIRST)["state"].items():
         assert state.read_default_keyspace(cluster, prefix) == expected["default keyspace"]
+
+
+def test_a_node_that_missed_the_last_upgrade_catches_up(make_cluster):
+    released = os.environ["RELEASED_MARTLET"]
+    cluster = stored_cluster(make_cluster, FIRST, binary=released, flags=[HOLD]).start()
+    first, second, third = cluster.nodes
+    for node in cluster.nodes:
+        node.flags = [flag for flag in node.flags if flag != HOLD]
+
+    def status(node):
+        return json.loads(cluster.cli("cluster", "upgrade", "status", "-o", "json", node=node).stdout)
+
+    def has_registered():
+        return FEATURE_LEVELS[LAST] in [row["level"] for row in status(first)["nodes"]]
+
+    first.restart()
+    wait_until(has_registered, "the first node's level", ignore=AssertionError)
+    first.stop()
+    for node in (second, third):
+        start_with(node, released)
+    wait_until(lambda: status(second)["level"] == FEATURE_LEVELS[LAST], "the level", ignore=AssertionError)
+
+    for node in cluster.nodes:
+        node.flags.append(HOLD)
+    start_with(first, MARTLET)
+    wait_until(lambda: "upgrade one more node" in first.get("/readyz")[1], "the advice", ignore=OSError)
+    # The leader may be the third node, which the first one refuses until the second reports the level.
+    start_with(second, MARTLET)
+    first.wait_ready()
+
+    # The node that has just started has yet to hear the others' versions.
+    start_with(third, MARTLET)
+    third.wait_ready()
+    finalized = new_cli(cluster, "cluster", "upgrade", "finalize", "--yes", node=third)
+    assert finalized.returncode == 0, finalized.stderr
+
+
+def test_a_dry_run_of_a_recovery_leaves_the_identity_file(make_cluster):
+    (node,) = make_cluster(1, binary=os.environ["RELEASED_MARTLET"]).nodes
+    node.stop()
+    before = (node.data / "node.json").read_bytes()
+    run(MARTLET, "recover", *node.command[2:], "--dry-run", cwd=node.folder)
+    assert (node.data / "node.json").read_bytes() == before
 
 
 def test_old_and_new_nodes_serve_each_others_features(make_cluster):

@@ -35,6 +35,18 @@ import Testing
         #expect(Checks.run(on: facts).first { $0.name == "quorum" }?.status == status)
     }
 
+    @Test(arguments: ["quorum", "version-skew"])
+    func refusedPeersAreNotALostQuorum(name: String) throws {
+        let members = [UInt64(1), 2, 3].map { Member(id: $0, name: "n\($0)") }
+        var facts = ClusterFacts(MemberListResponse(members: members))
+        (facts.hasQuorum, facts.unreachable) = (false, [2, 3])
+        let nodes = members.map { NodeLevelSummary(id: $0.id, level: 5) }
+        facts.upgrade = DescribeUpgradeResponse(level: 5, newestLevel: 16, nodes: nodes)
+        let result = try #require(Checks.run(on: facts).first { $0.name == name })
+        #expect(result.finding.hasSuffix("too old for a rolling upgrade"))
+        #expect(result.fix?.hasSuffix("upgrade.md#from-an-older-release") == true)
+    }
+
     @Test func oneSlowSyncAmongFewIsNoProblem() throws {
         #expect(
             try check("fsync") { $0.fsync = FsyncReport(count: 9, p99Us: 900_000) }.status == .ok

@@ -95,6 +95,22 @@ import Testing
         #expect(accepting(in: cluster) == [false, false, false])
     }
 
+    @Test func aNodeThatMissedThePreviousUpgradeBelievesAPeerForAWhile() throws {
+        let cluster = restartedCluster(at: [old, old, old])
+        func report(_ level: FeatureLevel) throws {
+            let note: [UInt8] = [
+                ShardNoteKind.supportedLevel.rawValue, FeatureLevel.newest.number, level.number,
+            ]
+            try cluster[1].shard.controlPlane.upgrade.receive(ByteSlice(note), from: NodeID(2))
+        }
+        try report(old)
+        #expect(accepting(in: cluster) == [false, false, false])
+        try report(.previousRelease)
+        #expect(accepting(in: cluster) == [true, false, false])
+        cluster.tick(200)
+        #expect(accepting(in: cluster) == [false, false, false])
+    }
+
     /// It may be replaying the log of a cluster that has since been upgraded.
     @Test func aNodeThatHasNotRegisteredRefusesNobody() {
         let cluster = foundedCluster(older: [])

@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletDoctor
 import MartletEtcdWire
 import MartletKeyspaceModel
 import MartletResources
@@ -53,7 +54,7 @@ struct ClusterUpgrade: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient(.cluster) { client, target in
-                let before = try await client.upgradeStatus()
+                let before = try await Self.settledStatus(client)
                 let isApproved = try await confirmation.approve {
                     let status = try await client.upgradeStatus()
                     return LossPlan(raisingFeatureLevel: status.level, to: status.newestLevel)
@@ -75,6 +76,21 @@ struct ClusterUpgrade: AsyncParsableCommand {
             }
         }
 
+        /// Waits up to three seconds, because a restarted node hears the others' versions only once a second.
+        private static func settledStatus(
+            _ client: EtcdClient
+        ) async throws -> DescribeUpgradeResponse {
+            var status = try await client.upgradeStatus()
+            for _ in 0..<15 {
+                guard status.level < status.newestLevel,
+                    status.nodes.contains(where: status.isBlocked)
+                else { break }
+                try await Task.sleep(for: .milliseconds(200))
+                status = try await client.upgradeStatus()
+            }
+            return status
+        }
+
         private func follow(to level: Int64, _ target: EtcdTarget) async throws {
             let poller = ClusterPoller(target: target, output: output, waitSeconds: wait.seconds)
             _ = try await poller.follow("the upgrade") {
@@ -86,6 +102,13 @@ struct ClusterUpgrade: AsyncParsableCommand {
                     "waiting for \(behind.isEmpty ? "former members" : behind) to reach level \(level)"
             }
         }
+    }
+}
+
+extension DescribeUpgradeResponse {
+    /// Whether the node keeps the upgrade from being finalized.
+    fileprivate func isBlocked(by node: NodeLevelSummary) -> Bool {
+        node.isDown || node.supportedLevel < newestLevel
     }
 }
 
@@ -106,18 +129,19 @@ private struct UpgradeReport {
 
     private var isFinalized: Bool { status.level >= status.newestLevel }
 
-    private func blocksFinalizing(_ node: NodeLevelSummary) -> Bool {
-        node.isDown || node.supportedLevel < status.newestLevel
-    }
-
     func names(where isIncluded: (NodeLevelSummary) -> Bool) -> String {
         nodes.filter(isIncluded).map { members[$0.id] }.joined(separator: ", ")
     }
 
     var headline: String {
         let start = "feature level \(status.level)"
+        guard !status.refusesOlderNodes else {
+            return
+                "\(start), which is too old for a rolling upgrade: refused nodes are shown as down; "
+                + "see docs/operations/upgrade.md#from-an-older-release"
+        }
         guard !isFinalized else { return "\(start), the newest that the nodes support" }
-        let blocking = names(where: blocksFinalizing)
+        let blocking = names(where: status.isBlocked)
         return blocking.isEmpty
             ? "\(start); to raise it to \(status.newestLevel): martlet cluster upgrade finalize"
             : "\(start); level \(status.newestLevel) needs these nodes upgraded and running: \(blocking)"
@@ -141,7 +165,7 @@ private struct UpgradeReport {
         }
         return [
             "level": .number(status.level), "newest_level": .number(status.newestLevel),
-            "can_finalize": .flag(!isFinalized && !nodes.contains(where: blocksFinalizing)),
+            "can_finalize": .flag(!isFinalized && !nodes.contains(where: status.isBlocked)),
             "nodes": .list(list),
         ]
     }

@@ -22,7 +22,8 @@ extension ErrorMapping {
         return GRPCStatus(
             .failedPrecondition,
             "martlet: cannot finalize the upgrade: \(causes.joined(separator: ", and ")); "
-                + "start every node with the new version, or remove it from the cluster"
+                + "start every node with the new version, or remove it from the cluster. "
+                + "Just after a restart, retry: the versions take a second to be known"
         )
     }
 }

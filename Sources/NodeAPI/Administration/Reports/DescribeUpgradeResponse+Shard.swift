@@ -19,7 +19,8 @@ extension DescribeUpgradeResponse {
         }
         // Clients wait for the newest level, and placement begins a moment after the last registration.
         let ceiling = FeatureLevel.newest.number - (image.isPlacementEnabled ? 0 : 1)
-        let level = Int64(min(shard.controlPlane.cluster.commonLevel.number, ceiling))
+        let common = min(shard.controlPlane.cluster.commonLevel, image.level ?? .newest)
+        let level = Int64(min(common.number, ceiling))
         self.init(
             level: level,
             newestLevel: max(level, nodes.map(\.supportedLevel).max() ?? 0),

@@ -5,6 +5,13 @@ internal import MartletUserInput
 
 // The checks of the members and their groups.
 extension Checks {
+    /// Replaces the advice for members that seem down, if they may only have been refused.
+    private var upgradeFix: String? {
+        guard facts.upgrade?.refusesOlderNodes == true else { return nil }
+        return
+            "run the same release on all nodes; see docs/operations/upgrade.md#from-an-older-release"
+    }
+
     var quorum: Verdict {
         // A member that was added has no name until its node starts, and no vote until that has caught up.
         let started = facts.members.filter { !$0.name.isEmpty }
@@ -14,6 +21,11 @@ extension Checks {
         let spare = count.spare
         let outage = "\(facts.names(down)) \(down.count == 1 ? "is" : "are") down"
         guard let hasQuorum = facts.hasControlLeader ?? facts.hasQuorum else { return unknown }
+        if let fix = upgradeFix, !down.isEmpty {
+            let finding =
+                "\(outage), or refused because the cluster is too old for a rolling upgrade"
+            return Verdict(hasQuorum && spare >= 0 ? .warning : .critical, finding, fix: fix)
+        }
         guard hasQuorum, spare >= 0 else {
             let finding = "\(facts.name(of: facts.source)) has no quorum"
             guard !down.isEmpty else {
@@ -54,7 +66,7 @@ extension Checks {
         let fix =
             facts.downMembers.isEmpty
             ? "see 'martlet cluster health' for the lagging replicas, and 'martlet cluster moves'"
-            : repair
+            : upgradeFix ?? repair
         func describe(_ count: Int64, _ state: String, _ examples: [String]) -> String {
             let more = count > min(3, examples.count) ? ", ..." : ""
             let names = examples.prefix(3).joined(separator: ", ")
@@ -122,6 +134,10 @@ extension Checks {
 
     var versionSkew: Verdict {
         guard let upgrade = facts.upgrade else { return unknown }
+        if let fix = upgradeFix {
+            let finding = "feature level \(upgrade.level) is too old for a rolling upgrade"
+            return Verdict(.warning, finding, fix: fix)
+        }
         let fix = "finish the rolling upgrade; see docs/operations/rolling-restart.md#upgrades"
         let versions = Dictionary(
             grouping: (facts.answers ?? []).filter { $0.report?.host != nil },
