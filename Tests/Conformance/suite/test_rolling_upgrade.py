@@ -167,6 +167,44 @@ def test_old_and_new_nodes_serve_each_others_features(make_cluster):
         check(AdminAPI.of(acme, node), offset)
 
 
+@pytest.mark.skipif(FEATURE_LEVELS[LAST] != 15, reason="the last release whose deletions are permanent")
+def test_nothing_is_deleted_through_an_old_node(make_cluster, tmp_path):
+    cluster = make_cluster(3, binary=os.environ["RELEASED_MARTLET"])
+    first, second, old = cluster.nodes
+    create_topic(cluster, "orders")
+    cluster.cli("keyspace", "create", "stock")
+    cluster.cli("tenant", "create", "acme")
+    cluster.cli("user", "create", "bob", input=PASSWORD + "\n")
+    empty = tmp_path / "empty.yaml"
+    empty.write_text("topics: []\n")
+    for node in (first, second):
+        restart(node, MARTLET, [])
+
+    def check_refused(*words, node):
+        result = new_cli(cluster, *words, node=node)
+        assert result.returncode == 1 and f"node {old.name} runs 0.2.0" in result.stderr, result.stderr
+
+    topic, keyspace = ("topic", "delete", "orders"), ("keyspace", "drop", "stock")
+    others = [("tenant", "delete", "acme"), ("user", "delete", "bob"), ("apply", "--prune", "-f", empty)]
+    for words in (topic, keyspace, *others):
+        check_refused(*words, "--dry-run", node=old)
+        check_refused(*words, "--yes", node=old)
+        # The old node is the last endpoint, which only a failover would reach.
+        check_refused(*words, "--yes", node=None)
+    check_refused(*topic, "--yes", node=first)
+    for kind, name in (("topic", "orders"), ("keyspace", "stock"), ("tenant", "acme"), ("user", "bob")):
+        assert name in cluster.cli(kind, "list").stdout
+
+    # Neither a member that is down nor the held level prevents a deletion.
+    old.stop()
+    cluster.binary = MARTLET
+    wait_until(lambda: cluster.cli("keyspace", "create", "probe"), "a leader", ignore=AssertionError)
+    for words in (topic, keyspace):
+        cluster.cli(*words, "--yes")
+    trash = cluster.cli("trash", "list").stdout
+    assert "orders" in trash and "stock" in trash, trash
+
+
 @pytest.mark.skipif(FEATURE_LEVELS[LAST] != 15, reason="the last release with Kafka's queue defaults")
 def test_a_queue_gets_the_jobs_that_the_release_would_skip(make_cluster):
     cluster = make_cluster(3, binary=os.environ["RELEASED_MARTLET"])

@@ -278,7 +278,8 @@ struct Tenants: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var etcd: AdminOptions
 
         func run() async throws {
-            try await etcd.withClient { client, _ in
+            try await etcd.withClient { client, target in
+                try await target.connection.requireSafeDeletion()
                 var tenant = try await client.describeTenant(name.text)
                 try tenant.requireNotDefault(to: "delete")
                 let trash: ListTrashResponse = try await client.call(.listTrash, ListTrashRequest())

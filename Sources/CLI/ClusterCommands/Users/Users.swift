@@ -102,7 +102,8 @@ struct Users: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
         func run() async throws {
-            try await etcd.withClient(.cluster) { client, _ in
+            try await etcd.withClient(.cluster) { client, target in
+                try await target.connection.requireSafeDeletion()
                 let isApproved = try await confirmation.approve {
                     let tenant = confirmation.previews ? try await check(client) : nil
                     return LossPlan(deletingUser: name, callerTenant: tenant)

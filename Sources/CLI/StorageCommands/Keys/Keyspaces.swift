@@ -88,7 +88,8 @@ struct Keyspaces: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
         func run() async throws {
-            try await etcd.withClient(.cluster) { client, _ in
+            try await etcd.withClient(.cluster) { client, target in
+                try await target.connection.requireSafeDeletion()
                 if confirmation.previews { _ = try await droppable(client) }
                 var recovery = Recoverability.unknown
                 let isApproved = try await confirmation.approve(typing: name) {

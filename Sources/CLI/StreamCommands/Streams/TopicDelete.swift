@@ -47,6 +47,7 @@ extension Topics {
                 let subject = names.count == 1 ? names[0] : Count.of(names.count, "topic")
                 var recovery = Recoverability.unknown
                 let isApproved = try await confirmation.approve(typing: subject) {
+                    try await connection.requireSafeDeletion(through: client)
                     recovery = try await recoverability(client)
                     return .deleting(topics: names, recovery)
                 } identity: {
