@@ -12,7 +12,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from confluent_kafka.admin import AclBinding, AdminClient
+from confluent_kafka.admin import AclBinding, AclBindingFilter, AdminClient
 
 from harness import MARTLET, run, wait_until
 from harness.admin import AdminAPI, APIError, with_admin_api
@@ -163,6 +163,27 @@ def test_a_manifest_with_a_login_does_not_show_it(users, site):
     assert done.returncode != 0 and SECRET not in done.stdout + done.stderr, done
 
 
+@pytest.mark.parametrize("limits", ["{rate: 5}", "{request-rate: x}", "5", "null"])
+def test_an_invalid_quota_of_a_login_does_not_show_it(limits, closed):
+    manifest = f"user-quotas: {{'bob:{SECRET}': {limits}}}"
+    done = run(MARTLET, "diff", "-f", "-", "--endpoints", closed, input=manifest, check=False)
+    assert done.returncode == 64 and "user-quotas.bob:" in done.stderr and SECRET not in done.stderr, done
+
+
+def test_no_certificate_is_issued_for_a_login(tmp_path):
+    run(MARTLET, "certs", "init", cwd=tmp_path)
+    for name in (f"bob:{SECRET}", f"acme/bob:{SECRET}", f"bob:{SECRET}/a", f"bob:a/b/{SECRET}"):
+        done = run(MARTLET, "certs", "issue", "--client", name, cwd=tmp_path, check=False)
+        assert "without a password" in done.stderr and SECRET not in done.stdout + done.stderr, done
+    assert not (tmp_path / "certs/clients").exists()
+    for name in ("system:kube-apiserver", "acme/system:kube-apiserver"):
+        run(MARTLET, "certs", "issue", "--client", name, cwd=tmp_path)
+
+    # A certificate that exists can be renewed, whatever its name.
+    (tmp_path / "certs/clients/old:name.pem").touch()
+    run(MARTLET, "certs", "issue", "--client", "old:name", "--force", "--yes", cwd=tmp_path)
+
+
 def test_a_context_that_was_saved_with_secrets_does_not_show_them(closed, tmp_path):
     fields = {"endpoints": f"http://root:{SECRET}@{closed}", "user": f"root:{SECRET}"}
     (tmp_path / "contexts").write_text(json.dumps({"current-context": "old", "contexts": {"old": fields}}))
@@ -233,6 +254,11 @@ def name_a_user(root, name):
     admin = AdminClient(root.kafka_config())
     acl = AclBinding("topic", "a", "literal", f"User:{name}", "*", "read", "allow")
     yield "CreateAcls", str(admin.create_acls([acl])[acl].exception(60))
+    match = AclBindingFilter("topic", "a", "literal", f"User:{name}", "*", "read", "allow")
+    yield "DeleteAcls", str(admin.delete_acls([match])[match].exception(60))
+    for flag in ("--no-password", "--new-user-password=password"):
+        done = root.etcdctl("user", "add", name, flag, check=False)
+        yield f"etcdctl user add {flag}", done.stdout + done.stderr
 
 
 def test_a_name_with_a_colon_needs_a_listed_prefix(site):
@@ -240,6 +266,9 @@ def test_a_name_with_a_colon_needs_a_listed_prefix(site):
         return site.root.cli("acl", "add", "--topic=a", "--operation=read", "--allow", user, check=False)
 
     assert allow("system:serviceaccount:shop:web").returncode == 0
+    subject = ["--topic=a", "--operation=read", "--deny", "User:CN=system:node:a,O=system:nodes"]
+    site.root.cli("acl", "add", *subject)
+    site.root.cli("acl", "remove", *subject, "--yes")
     assert "user.name.prefixes" in allow("oidc:ann").stderr
     site.root.cli("cluster", "config", "set", "user.name.prefixes=oidc", "--yes")
     assert allow("oidc:ann").returncode == 0
@@ -260,10 +289,19 @@ def test_a_node_keeps_no_typed_secret(site, tmp_path):
             assert done.returncode != 0, done
             shown[f"{account}: {command}"] = done.stdout + done.stderr
         assert AdminAPI.of(account).status("POST", "users", {"name": login, "password": "x"}) in (400, 403)
-    for name in (login, f"nobody:{SECRET}", f"{login}:more"):
+    for name in (login, f"nobody:{SECRET}", f"bob:a,{SECRET}:more", f"CN={login}"):
         for place, answer in name_a_user(root, name):
             assert "without a password" in answer, (place, answer)
             shown[f"{place} as {name[:7]}"] = answer
+    for verb, *rest in (
+        ["passwd", "--interactive=false"],
+        ["delete"],
+        ["grant-role", "root"],
+        ["revoke-role", "root"],
+    ):
+        done = root.etcdctl("user", verb, login, *rest, input="password\n", check=False)
+        assert "user name not found" in done.stderr, done
+    shown["the etcd users"] = root.etcdctl("user", "list").stdout
     (tmp_path / "password").write_text("wrong")
     for command, role in (("kv get a", "etcd"), ("topic list", "kafka"), ("flag list", "etcd")):
         flags = [*root.connection_flags(role), "--user", login, "--password-file", tmp_path / "password"]

@@ -1,4 +1,5 @@
 import MartletController
+import MartletUserInput
 package import ArgumentParser
 
 /// The values of a repeatable option, each of which may be a comma-separated list.
@@ -28,7 +29,7 @@ package enum NameList {
         let names = values.map(ACLPrincipal.shortened)
         guard !names.contains("") else { throw ValidationError("\(option) must not be empty.") }
         if let list = names.first(where: { $0.contains(",") && !$0.contains("=") }) {
-            Output.warn("'\(list)' is one user; repeat \(option) to name several")
+            Output.warn("'\(Redaction.user(list))' is one user; repeat \(option) to name several")
         }
         var seen: Set<ExactName> = []
         return names.filter { seen.insert(ExactName($0)).inserted }

@@ -3,6 +3,7 @@ import MartletCLISupport
 import MartletKeyspaceModel
 import MartletNodeSettings
 import MartletResources
+import MartletUserInput
 
 /// Reads the YAML files of `martlet apply`; docs/operations/apply.md describes them.
 struct ManifestFile {
@@ -57,10 +58,7 @@ struct ManifestFile {
         tenant.admins = try field["admins"]?.texts()
         tenant.regions = try field["regions"]?.texts()
         tenant.quotas = try field["quotas"].map(quotas)
-        if let users = try field["user-quotas"]?.entries() {
-            tenant.userQuotas = [:]
-            for (user, limits) in users { tenant.userQuotas?[user] = try quotas(limits) }
-        }
+        if let users = field["user-quotas"] { tenant.userQuotas = try userQuotas(users) }
         tenant.keyspaces = try field["keyspaces"]?.items().map(keyspace)
         tenant.topics = try field["topics"]?.items().map(topic)
         tenant.cachePrefixes = try field["cache-prefixes"]?.items().map(cachePrefix)
@@ -68,6 +66,23 @@ struct ManifestFile {
         tenant.acls = try field["acls"]?.items().map(acls).flatMap(\.self)
         try field.check(tenant.validate)
         return tenant
+    }
+
+    /// An error's path includes the user, who may be written as `NAME:PASSWORD`.
+    private func userQuotas(_ field: YAMLField) throws(CLIError) -> [String: QuotaLimits] {
+        var users: [String: QuotaLimits] = [:]
+        do throws(CLIError) {
+            for (user, limits) in try field.entries() { users[user] = try quotas(limits) }
+        } catch {
+            let text = error.failure
+            let path = text.firstRange(of: ": invalid ")?.upperBound ?? text.startIndex
+            throw CLIError(
+                failure: String(text[..<path]) + Redaction.user(String(text[path...])),
+                cause: error.cause,
+                fix: error.fix
+            )
+        }
+        return users
     }
 
     private func quotas(_ field: YAMLField) throws(CLIError) -> QuotaLimits {

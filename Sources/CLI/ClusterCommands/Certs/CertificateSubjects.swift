@@ -1,3 +1,4 @@
+import MartletAdministration
 import MartletCLISupport
 import MartletNode
 import MartletController
@@ -5,6 +6,7 @@ import MartletModel
 import MartletNodeSettings
 import MartletPKI
 import MartletTransport
+import MartletUserInput
 import NIOSSL
 
 /// The validated nodes and clients of `martlet certs issue`.
@@ -59,6 +61,19 @@ struct CertificateSubjects {
         for user in clients { try Self.check(user: user) }
         try Self.requireUnique(self.nodes.map(\.name), option: "--node")
         try Self.requireUnique(clients, option: "--client")
+    }
+
+    /// Rejects `NAME:PASSWORD` as a new cluster would, unless a certificate of that name is renewed.
+    static func checkHasNoPassword(_ user: String, in directory: String) throws(CLIError) {
+        let tenant = String(user.prefix { $0 != "/" && $0 != ":" })
+        guard MetadataImage().passwordProblem(inUser: user, ofTenant: tenant) != nil,
+            (try? TextFile.isReachable("\(directory)/clients/\(user).pem")) != true
+        else { return }
+        throw CLIError(
+            failure: "invalid --client '\(Redaction.user(user))'",
+            cause: "a colon may only follow a well-known prefix, as in system:kube-apiserver",
+            fix: "name the user without a password"
+        )
     }
 
     private static func memberID(_ text: String?, nodeCount: Int) throws(CLIError) -> NodeID? {

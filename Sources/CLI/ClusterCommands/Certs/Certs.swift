@@ -108,6 +108,9 @@ struct Certs: ParsableCommand {
 
         func run() throws {
             try Certs.check(days: days)
+            for user in clients {
+                try CertificateSubjects.checkHasNoPassword(user, in: location.directory)
+            }
             let subjects = try CertificateSubjects(
                 nodes: nodes,
                 clients: clients,

@@ -1,13 +1,16 @@
 internal import MartletAccess
+internal import MartletAdministration
 internal import MartletBytes
 internal import MartletController
 internal import MartletCryptography
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
+internal import MartletHTTP2Wire
 internal import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletUserInput
 
 /// The Auth service: a keyspace's users and roles, and password logins.
 final class AuthHandler: CallHandler {
@@ -112,15 +115,30 @@ final class AuthHandler: CallHandler {
     }
 
     private func propose(_ call: Call, _ change: AccessChange, by login: Login) {
-        if let subject = change.change?.subject {
+        let typed = typedLogin(in: change, call)
+        if let subject = typed.map({ "user \(Redaction.user($0.name))" }) ?? change.change?.subject
+        {
             guard calls.beginChange(call, of: "\(subject) in \(calls.auditor.keyspace(call.group))")
             else { return }
         }
         let names = [change.change?.existingNames.user, change.change?.existingNames.role]
-        if names.contains(where: { ExactName($0 ?? "").mayHaveLookalikes }) {
+        if typed != nil || names.contains(where: { ExactName($0 ?? "").mayHaveLookalikes }) {
             return read(call, .change(change))
         }
         submit(call, change, by: login)
+    }
+
+    /// The change's user if it must be taken for `NAME:PASSWORD`, which no user of the keyspace is.
+    private func typedLogin(
+        in change: AccessChange,
+        _ call: Call
+    ) -> (name: String, problem: String)? {
+        guard let name = change.change?.newUser ?? change.change?.existingNames.user,
+            calls.machine(call)?.keyspace.access.user(named: name) == nil
+        else { return nil }
+        let image = context.shard.metadata ?? MetadataImage()
+        let tenant = image.tenancy[call.caller.identity.tenant] ?? image.tenancy.defaultTenant
+        return image.passwordProblem(inUser: name, ofTenant: tenant.name).map { (name, $0) }
     }
 
     private func submit(_ call: Call, _ change: AccessChange, by login: Login) {
@@ -210,6 +228,12 @@ final class AuthHandler: CallHandler {
             let shown = name == "root" ? [everything] : permissions
             responses.reply(call, AuthRoleGetResponse(header: header, perm: shown))
         case .change(let change):
+            if let typed = typedLogin(in: change, call) {
+                guard change.change?.newUser != nil else {
+                    return calls.fail(call, KeyspaceError.access(.userNotFound))
+                }
+                return calls.fail(call, GRPCStatus(.invalidArgument, "martlet: \(typed.problem)"))
+            }
             if let refusal = change.change.flatMap(access.lookalikeRefusal) {
                 return calls.fail(call, KeyspaceError.access(refusal))
             }
@@ -340,6 +364,10 @@ final class AuthHandler: CallHandler {
 }
 
 extension AccessChange.Change {
+    fileprivate var newUser: String? {
+        if case .addUser(let request) = self { request.name } else { nil }
+    }
+
     /// What the change is about, for the audit log; it names no keys.
     fileprivate var subject: String {
         switch self {

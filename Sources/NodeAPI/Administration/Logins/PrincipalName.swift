@@ -35,12 +35,14 @@ extension MetadataImage {
         }
         let setting = ClusterSetting.userNamePrefixes
         let prefixes = ClusterSettings(clusterSettings).storedValue(of: setting)
+        // In a distinguished name, the prefix starts the value of an attribute.
+        let value = login.split(separator: "=").last.map { String($0) } ?? login
+        let prefix = ExactName(value).removing(prefix: tenantName + "/") ?? value
         let isListed = (prefixes ?? setting.defaultValue ?? "").split(separator: ",")
-            .contains { $0 == login }
-        // A distinguished name starts with an attribute.
-        guard !isListed, !login.contains("=") else { return nil }
+            .contains { $0 == prefix }
+        guard !isListed else { return nil }
         return problem + "name the user without a password, or if the colon is part of the name, "
-            + "add '\(login.clipped)' to the cluster setting \(setting.name)"
+            + "add '\(prefix.clipped)' to the cluster setting \(setting.name)"
     }
 }
 

@@ -97,6 +97,17 @@ public struct DeleteACLs: AdminOperation {
         var room = AdminLimits.replicatedFiltersMax * ControllerLimits.aclsOfTenantMax
         for filter in filters {
             let matched = tenant.candidates(for: filter).filter(filter.matches)
+            // The filters are stored in the journal, even if they match nothing.
+            let user = filter.type == .user ? filter.name?.text : nil
+            if matched.isEmpty,
+                let error = context.passwordError(
+                    principal: filter.principal,
+                    user: user,
+                    of: tenant
+                )
+            {
+                throw error
+            }
             room -= matched.count
             guard room >= 0 else { throw tooBroad }
             matches.append(matched)
@@ -134,12 +145,24 @@ extension OperationContext {
             && [ACLBinding.everyUser, ACLBinding.principal(of: nil)].contains(acl.principal)
     }
 
+    /// Checks the principal of a rule or filter, and the user that is its resource.
+    fileprivate func passwordError(
+        principal: String?,
+        user: String?,
+        of tenant: TenantRecord
+    ) -> OperationError? {
+        if let principal, !ACLPrincipal.isGroup(principal),
+            let error = passwordError(inUser: principal, of: tenant)
+        {
+            return error
+        }
+        return user.flatMap { passwordError(inUser: $0, of: tenant) }
+    }
+
     fileprivate func rejection(of acl: ACLBinding, in tenant: TenantRecord) -> OperationError? {
-        let users =
-            (ACLPrincipal.isGroup(acl.principal) ? [] : [acl.principal])
-            + (acl.type == .user ? [acl.name.text] : [])
-        for user in users {
-            if let error = passwordError(inUser: user, of: tenant) { return error }
+        let user = acl.type == .user ? acl.name.text : nil
+        if let error = passwordError(principal: acl.principal, user: user, of: tenant) {
+            return error
         }
         var problem = acl.problem(in: tenant, of: image, acceptsTokens: node.tokens != nil)
         // A restore that skipped a deny rule would widen the grants that follow it.
