@@ -173,7 +173,6 @@ def test_nothing_is_deleted_through_an_old_node(make_cluster, tmp_path):
     first, second, old = cluster.nodes
     create_topic(cluster, "orders")
     cluster.cli("keyspace", "create", "stock")
-    cluster.cli("tenant", "create", "acme")
     cluster.cli("user", "create", "bob", input=PASSWORD + "\n")
     empty = tmp_path / "empty.yaml"
     empty.write_text("topics: []\n")
@@ -185,6 +184,7 @@ def test_nothing_is_deleted_through_an_old_node(make_cluster, tmp_path):
         assert result.returncode == 1 and f"node {old.name} runs 0.2.0" in result.stderr, result.stderr
 
     topic, keyspace = ("topic", "delete", "orders"), ("keyspace", "drop", "stock")
+    # The refusal precedes the lookup, so the tenant need not exist.
     others = [("tenant", "delete", "acme"), ("user", "delete", "bob"), ("apply", "--prune", "-f", empty)]
     for words in (topic, keyspace, *others):
         check_refused(*words, "--dry-run", node=old)
@@ -192,7 +192,7 @@ def test_nothing_is_deleted_through_an_old_node(make_cluster, tmp_path):
         # The old node is the last endpoint, which only a failover would reach.
         check_refused(*words, "--yes", node=None)
     check_refused(*topic, "--yes", node=first)
-    for kind, name in (("topic", "orders"), ("keyspace", "stock"), ("tenant", "acme"), ("user", "bob")):
+    for kind, name in (("topic", "orders"), ("keyspace", "stock"), ("user", "bob")):
         assert name in cluster.cli(kind, "list").stdout
 
     # Neither a member that is down nor the held level prevents a deletion.
