@@ -849,9 +849,10 @@ modules[.cli] = [
     Module(
         name: "ClusterCommands",
         uses: [
-            "AdminClient", "Bytes", "CLISupport", "Client", "ClientCore", "Controller",
-            "Cryptography", "DiagnosticReports", "Diagnostics", "Doctor", "Environment", "EtcdWire",
-            "Files", "JSON", "KafkaWire", "KeyspaceModel", "Metering", "Model", "Node",
+            "AdminClient", "Administration", "Bytes", "CLISupport", "Client", "ClientCore",
+            "Controller", "Cryptography", "DiagnosticReports", "Diagnostics", "Doctor",
+            "Environment", "EtcdWire", "Files", "JSON", "KafkaWire", "KeyspaceModel", "Metering",
+            "Model", "Node",
             "NodeSettings", "PKI", "Resources", "Sockets", "Streams", "SystemEnvironment",
             "Telemetry", "Transport", "UserInput",
         ],
