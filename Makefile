@@ -37,12 +37,12 @@ run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 909
 	bin/martlet start --dev $(ARGS)
 
 test: ## build and run the Swift tests; MODULE=Journal for one module, FILTER=regex for some tests
-	@$(if $(MODULE),,$(call estimate,$(PROGRAMS)/Simulator,about 10 minutes after 'make run' and 25 without it))
+	@$(if $(MODULE),,$(call estimate,$(PROGRAMS)/Simulator,about 10 minutes after 'make run' and 35 without it))
 	MARTLET_MODULES='$(MODULE)' Tools/build release $(if $(MODULE),--product martletPackageTests,--build-tests)
 	@Tools/unit-tests $(PROGRAMS) '$(FILTER)'
 
 build: ## build bin/martlet
-	@$(call estimate,$(PROGRAMS)/Martlet,about 15 minutes)
+	@$(call estimate,$(PROGRAMS)/Martlet,about 25 minutes)
 	Tools/build release --product Martlet
 	@Tools/strip-binary $(PROGRAMS)/Martlet bin/martlet
 
