@@ -109,10 +109,10 @@ def settings():
     equal("and are neighbours", parts, list(range(parts[0], parts[0] + 5)))
     one.close()
     two.close()
-    first = member("static", ["shared"], group_instance_id="i1")
+    first = member("static-consumer", ["shared"], group_instance_id="i1")
     check("a static member has its partitions", settled([first], 10))
     first.close()
-    second = member("static", ["shared"], group_instance_id="i1")
+    second = member("static-consumer", ["shared"], group_instance_id="i1")
     check("and has them again", settled([second], 10))
     second.close()
 
