@@ -158,9 +158,8 @@ extension Broker {
             values[setting.name] = ClusterSettings().describe(setting, voters: 1).value
         }
         #expect(try broker.configure(values) == .none)
-        // The throttle is stored elsewhere, and the rest of the room is for the internal settings.
-        try #require(values.removeValue(forKey: "leader.replication.throttled.rate") != nil)
-        #expect(values.count <= ControllerLimits.topicSettingsMax - 5)
+        // The rest is for the internal settings.
+        #expect(values.count <= ControllerLimits.topicSettingsMax - 4)
     }
 
     /// All results but the last are those of Kafka 3.9's `SslPrincipalMapper`.

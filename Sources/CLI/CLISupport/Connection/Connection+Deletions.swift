@@ -43,7 +43,7 @@ extension Connection {
         throw CommandFailure(
             failure: "refusing to delete while node \(old.name) runs \(old.version)",
             cause: "that version may delete permanently, and keeps a deleted user's grants",
-            fix: "finish the upgrade, or use the command line of \(old.version)"
+            fix: "finish the upgrade first; see docs/operations/upgrade.md"
         )
     }
 }
