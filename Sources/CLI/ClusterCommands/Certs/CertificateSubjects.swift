@@ -66,14 +66,19 @@ struct CertificateSubjects {
     /// Rejects `NAME:PASSWORD` as a new cluster would, unless a certificate of that name is renewed.
     static func checkHasNoPassword(_ user: String, in directory: String) throws(CLIError) {
         let tenant = String(user.prefix { $0 != "/" && $0 != ":" })
-        guard MetadataImage().passwordProblem(inUser: user, ofTenant: tenant) != nil,
-            (try? TextFile.isReachable("\(directory)/clients/\(user).pem")) != true
-        else { return }
-        throw CLIError(
+        guard MetadataImage().passwordProblem(inUser: user, ofTenant: tenant) != nil else { return }
+        let rejection = CLIError(
             failure: "invalid --client '\(Redaction.user(user))'",
             cause: "a colon may only follow a well-known prefix, as in system:kube-apiserver",
             fix: "name the user without a password"
         )
+        do {
+            if try TextFile.isReachable("\(directory)/clients/\(user).pem") { return }
+        } catch {
+            // That error would show the password as part of the path.
+            throw rejection
+        }
+        throw rejection
     }
 
     private static func memberID(_ text: String?, nodeCount: Int) throws(CLIError) -> NodeID? {
