@@ -1006,7 +1006,7 @@ func isSet(_ variable: String) -> Bool { !isDependency && Context.environment[va
 ///
 /// Only CI fails on a warning, because a later compiler has new ones.
 let plainSettings: [SwiftSetting] =
-    [.swiftLanguageMode(.v6)] + (isSet("MARTLET_STRICT") ? [.treatAllWarnings(as: .error)] : [])
+    [.swiftLanguageMode(.v6)] + (isSet("STRICT_WARNINGS") ? [.treatAllWarnings(as: .error)] : [])
 
 /// The modules that a release build does not optimize, because no user waits for their code (ADR 56).
 let unoptimized: Set = [

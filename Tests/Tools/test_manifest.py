@@ -14,7 +14,7 @@ ROOT = Path(__file__).resolve().parents[2]
 def dump(folder, **variables):
     folder.mkdir(parents=True)
     shutil.copy(ROOT / "Package.swift", folder)
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("MARTLET_")}
+    environment = {name: value for name, value in os.environ.items() if name != "STRICT_WARNINGS"}
     command = ["swift", "package", "dump-package"]
     return json.loads(subprocess.check_output(command, cwd=folder, env=environment | variables))
 
@@ -40,13 +40,13 @@ def test_every_package_of_a_build_has_an_exact_version(own):
 
 def test_only_our_ci_fails_on_a_warning(own, tmp_path):
     assert not fails_on_warnings(own)
-    assert fails_on_warnings(dump(tmp_path / "martlet", MARTLET_STRICT="1"))
-    assert "MARTLET_STRICT=1" in (ROOT / ".ci/run").read_text()
+    assert fails_on_warnings(dump(tmp_path / "martlet", STRICT_WARNINGS="1"))
+    assert "STRICT_WARNINGS=1" in (ROOT / ".ci/run").read_text()
 
 
 def test_a_user_of_the_sdk_gets_ranges_and_none_of_our_flags(tmp_path):
     (tmp_path / "repositories").mkdir()
-    manifest = dump(tmp_path / "checkouts/martlet", MARTLET_STRICT="1")
+    manifest = dump(tmp_path / "checkouts/martlet", STRICT_WARNINGS="1")
     assert {kind for each in requirements(manifest).values() for kind in each} == {"range"}
     assert not fails_on_warnings(manifest)
     assert "-enable-testing" not in json.dumps(manifest)
