@@ -1008,7 +1008,7 @@ func isSet(_ variable: String) -> Bool { !isDependency && Context.environment[va
 let plainSettings: [SwiftSetting] =
     [.swiftLanguageMode(.v6)] + (isSet("STRICT_WARNINGS") ? [.treatAllWarnings(as: .error)] : [])
 
-/// The modules that a release build does not optimize, because no user waits for their code (ADR 56).
+/// The modules that a release build does not optimize, because they are off the data path (ADR 56).
 let unoptimized: Set = [
     "AdminAPI", "AdminClient", "BenchCommands", "ClusterCommands", "Doctor", "Kubernetes",
     "NodeSettings", "Operator", "OperatorCore", "PKI", "Resources", "ServerCommands",
