@@ -2,8 +2,7 @@ public import MartletModel
 
 /// The metadata about nodes that placement needs.
 ///
-/// Its
-/// presence in an image selects `ReplicaPlacer` instead of `ReplicaPlanner`.
+/// Its presence in an image selects `ReplicaPlacer` instead of `ReplicaPlanner`.
 public struct PlacementState: Sendable, Equatable {
     public struct Location: Sendable, Equatable {
         public var node: NodeID
