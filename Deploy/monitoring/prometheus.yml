@@ -10,12 +10,14 @@ rule_files:
 
 scrape_configs:
   - job_name: martlet
-    # For a cluster without TLS, remove `scheme` and `tls_config`.
+    # For a cluster without TLS and logins, remove `scheme`, `tls_config` and `basic_auth`.
     scheme: https
     tls_config:
       ca_file: /etc/prometheus/martlet/ca.pem
-      cert_file: /etc/prometheus/martlet/prometheus.pem
-      key_file: /etc/prometheus/martlet/prometheus.key
+      # If the nodes have client-ca-file, use these instead of `basic_auth`.
+      # cert_file: /etc/prometheus/martlet/prometheus.pem
+      # key_file: /etc/prometheus/martlet/prometheus.key
+    basic_auth: {username: prometheus, password_file: /etc/prometheus/martlet/prometheus.txt}
     # The etcd port of every node.
     static_configs:
       - targets: ["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]

@@ -83,6 +83,29 @@ final class CallerIdentifier {
         }
     }
 
+    /// Identifies a caller that sends its password with each request, as a scraper does.
+    func logIn(
+        _ name: String,
+        _ password: ByteSlice,
+        host: String,
+        completion: @escaping (Result<Caller, GRPCStatus>) -> Void
+    ) {
+        let resume = context.callback { [unowned self] (result: Result<LoginClaim, LoginError>) in
+            if case .failure(.throttled) = result {
+                return completion(.failure(ErrorMapping.throttled))
+            }
+            guard let image = context.shard.metadata, let user = image.users[name],
+                let identity = try? image.identity(for: result.get(), at: 0)
+            else { return completion(.failure(ErrorMapping.notLoggedIn)) }
+            let credential = Caller.Credential.password(fingerprint: user.fingerprint)
+            completion(.success(Caller(identity: identity, credential: credential, host: host)))
+        }
+        let logins: LoginService = context.environment.logins
+        logins.throttle.advance(to: context.now)
+        let image: MetadataImage = context.shard.metadata ?? MetadataImage()
+        logins.check(password: password, of: name, from: host, in: image, completion: resume)
+    }
+
     /// Forgets idle and revoked tokens every few minutes.
     func tick() {
         guard context.now >= sweepAt else { return }

@@ -26,6 +26,16 @@ struct RequestMetadata: Equatable {
     /// The keyspace that the request selects; the header takes precedence over the host.
     var selectedKeyspace: String? { keyspace ?? host.flatMap(KeyspaceHost.init)?.keyspace }
 
+    /// The user and password of HTTP Basic authentication (RFC 7617).
+    var basicLogin: (user: String, password: ByteSlice)? {
+        guard let words = authorization?.split(separator: " "), words.count == 2,
+            words[0].lowercased() == "basic", let bytes = Base64.decode(Array(words[1].utf8)),
+            let colon = bytes.firstIndex(of: UInt8(ascii: ":")),
+            let user = String(validating: bytes[..<colon], as: UTF8.self)
+        else { return nil }
+        return (user, ByteSlice(Array(bytes[(colon + 1)...])))
+    }
+
     /// A request with several `traceparent` headers starts a new trace.
     func beginTrace(with tracer: RequestTracer, at start: Instant) -> RequestTrace {
         let parent =

@@ -79,13 +79,17 @@ final class ProbeHandler {
             guard failure == nil, context.access.isRequired else {
                 return completion(failure.map(ProbeResponse.init), .anonymous)
             }
+            let finish = { [unowned self] (result: Result<Caller, GRPCStatus>) in
+                completion(rejection(of: result, host: client.host), .authorized)
+            }
+            if let (user, password) = metadata.basicLogin {
+                return identifier.logIn(user, password, host: client.host, completion: finish)
+            }
             let credentials = StoredCallMetadata(
                 authorization: metadata.authorization.map { ByteSlice($0) },
                 certificateName: client.certificateName
             )
-            identifier.identify(credentials, host: client.host) { [unowned self] result in
-                completion(rejection(of: result, host: client.host), .authorized)
-            }
+            identifier.identify(credentials, host: client.host, completion: finish)
         }
     }
 
@@ -111,7 +115,8 @@ final class ProbeHandler {
         guard !isValid else { return ProbeResponse(ErrorMapping.permissionDenied) }
         var response = ProbeResponse(
             status: 401,
-            body: "martlet: send a client certificate or a token, or use the --http port\n"
+            body:
+                "martlet: send a valid password, client certificate or token, or use the --http port\n"
         )
         response.headers.append(("WWW-Authenticate", "Bearer"))
         return response

@@ -11,6 +11,7 @@ from ports import free_port
 
 from .system import ROOT, Process, wait_until
 
+FILES = "/etc/prometheus/martlet"
 MONITORING = ROOT / "Deploy" / "monitoring"
 LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 
@@ -85,11 +86,17 @@ class Prometheus(PrometheusServer):
         folder = shutil.copytree(MONITORING, account.folder / "prometheus")
         targets = [account.address("etcd", node) for node in account.cluster.nodes]
         config = (folder / "prometheus.yml").read_text()
+        if identity := account.client_identity:
+            login = {"basic_auth: ": "# ", "# cert_file": "cert_file", "# key_file": "key_file"}
+            login |= {f"{FILES}/prometheus.pem": identity.cert, f"{FILES}/prometheus.key": identity.key}
+        else:
+            (folder / "password").write_text(account.password + "\n")
+            login = {"username: prometheus": f"username: {account.login}"}
+            login[f"{FILES}/prometheus.txt"] = folder / "password"
         for old, new in {
             "15s": "1s",
-            "/etc/prometheus/martlet/ca.pem": account.ca.cert,
-            "/etc/prometheus/martlet/prometheus.pem": account.client_identity.cert,
-            "/etc/prometheus/martlet/prometheus.key": account.client_identity.key,
+            f"{FILES}/ca.pem": account.ca.cert,
+            **login,
             '["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]': json.dumps(targets),
         }.items():
             assert old in config
