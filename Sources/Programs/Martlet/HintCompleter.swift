@@ -3,10 +3,10 @@ import MartletCLISupport
 
 /// Appends the connection options of a command line to the `martlet` commands that a message suggests.
 struct HintCompleter: Sendable {
-    private static let connection: Set = [
-        "--context", "--endpoints", "--cacert", "--cert", "--key", "--user", "--password-file",
-        "--token-file",
+    private static let login: Set = [
+        "--context", "--cert", "--key", "--user", "--password-file", "--token-file",
     ]
+    private static let connection: Set = login.union(["--endpoints", "--cacert"])
     private static let otherEndpoints: Set = ["--brokers", "--kafka-endpoints", "--etcd-endpoints"]
 
     /// The connection options of mirrors and object stores start like these.
@@ -17,6 +17,9 @@ struct HintCompleter: Sendable {
 
     /// The caller's command line, with the command first.
     let words: [String]
+
+    /// False if someone else will run the suggested commands.
+    var carriesLogin = true
 
     func completing(_ text: String) -> String {
         var (done, rest) = ("", text[...])
@@ -99,6 +102,6 @@ struct HintCompleter: Sendable {
                 found.append((name, value))
             }
         }
-        return found
+        return found.filter { carriesLogin || !Self.login.contains($0.name) }
     }
 }

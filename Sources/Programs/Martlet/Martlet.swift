@@ -33,7 +33,13 @@ enum Program {
         switch error {
         case let code as ExitCode: return code
         case let failure as CommandFailure:
-            Output.printError(failure.error)
+            var error: CLIError = failure.error
+            if let denial = failure.denial {
+                // The suggested commands are for an admin.
+                Hints.complete { HintCompleter(words: words, carriesLogin: false).completing($0) }
+                error = CommandPermissions.explain(denial, error, in: words) ?? error
+            }
+            Output.printError(error)
             return failure.exitCode
         case let error as CLIError:
             Output.printError(error)
@@ -96,6 +102,7 @@ struct Martlet: AsyncParsableCommand {
               martlet start --dev          run one local node without configuration
               martlet kv put hello world   (or: etcdctl put hello world)
               martlet topic create orders && martlet produce orders hello
+              redis-cli set greeting hello
               martlet demo                 run three local nodes
               martlet context --help       save a cluster's endpoints and credentials
 

@@ -19,6 +19,15 @@ struct CommandLineTests {
         }
     }
 
+    @Test func permissionsAreListedForCommandsThatExist() throws {
+        for name in CommandPermissions.table.keys {
+            let words = name.split(separator: " ").map(String.init)
+            let command = try CommandPath.check(words, under: Martlet.self).command
+            #expect(command.configuration.commandName == words.last)
+            #expect(command.configuration.subcommands.isEmpty)
+        }
+    }
+
     @Test func everyCommandIsInAGroup() {
         #expect(Martlet.configuration.ungroupedSubcommands.isEmpty)
     }

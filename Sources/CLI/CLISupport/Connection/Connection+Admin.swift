@@ -50,7 +50,10 @@ extension Connection {
         case .throttled: return throttled(message)
         case .forbidden, .unknownHost:
             (exit, cause) = (.denied, "the node denied the request")
-            fix = advice(onDenial: code, message)
+            guard let advice = advice(onDenial: code, message) else {
+                return denied(message, cause: cause)
+            }
+            fix = advice
         case .unavailable, .timeout:
             (exit, cause) = (
                 code == .timeout ? .timedOut : .unavailable, "a node or its quorum did not answer"
@@ -64,8 +67,8 @@ extension Connection {
         return CommandFailure(exit, failure: message, cause: cause, fix: fix)
     }
 
-    /// The API has one code for missing rights and for denials that no ACL can lift.
-    private func advice(onDenial code: AdminError.Code, _ message: String) -> String {
+    /// The API has one code for missing rights and for denials that no ACL can lift; nil for the former.
+    private func advice(onDenial code: AdminError.Code, _ message: String) -> String? {
         if code == .unknownHost {
             return "set \(settings.endpointsOption) to the node's IP address"
         }
@@ -73,6 +76,6 @@ extension Connection {
             return "set up TLS and an admin as docs/operations/secure.md describes"
         }
         if message.hasSuffix("is suspended") { return "ask a cluster admin to resume the tenant" }
-        return "use another --user, or ask an admin to check: \(aclListCommand)"
+        return nil
     }
 }

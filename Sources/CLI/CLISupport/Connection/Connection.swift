@@ -86,12 +86,6 @@ package struct Connection: Sendable {
         )
     }
 
-    /// The command that lists the ACLs that apply to the caller.
-    var aclListCommand: String {
-        let tenant = settings.user?.split(separator: "/").dropLast().first
-        return "martlet acl list" + (tenant.map { " --tenant \($0)" } ?? "") + settings.flags
-    }
-
     package func throttled(_ message: String) -> CommandFailure {
         CommandFailure(
             failure: message,

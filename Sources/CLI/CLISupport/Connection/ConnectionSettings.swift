@@ -47,7 +47,8 @@ package struct ConnectionSettings {
     package init(service: Service, timeoutSeconds: Int) {
         self.service = service
         self.timeoutSeconds = timeoutSeconds
-        endpoints = "127.0.0.1:\(service.defaultPort)"
+        endpoints = service.localEndpoint
+        takesAnyPort = service == .redis
     }
 
     private var passwordFile: String? {

@@ -18,6 +18,9 @@ package enum Service: String, CaseIterable {
         }
     }
 
+    /// Where a command looks for this host's node. It asks for the Redis port, because 6379 may be a Redis's.
+    var localEndpoint: String { "127.0.0.1:\((self == .redis ? Self.etcd : self).defaultPort)" }
+
     /// The `protocol` of a node's `--listener`.
     var listenerProtocol: String { self == .redis ? "resp" : rawValue.lowercased() }
 
@@ -35,7 +38,7 @@ package enum Service: String, CaseIterable {
     package var endpointsHelp: ArgumentHelp {
         ArgumentHelp(
             "Any client addresses of the nodes, tried in order. Repeatable. (default: "
-                + "MARTLET_ENDPOINTS, the context's, or 127.0.0.1:\(defaultPort))",
+                + "MARTLET_ENDPOINTS, the context's, or \(localEndpoint))",
             valueName: "host:port,..."
         )
     }

@@ -71,14 +71,10 @@ package struct EtcdTarget {
         }
         let isOwn = message.hasPrefix("martlet: ")
         guard !error.isDenial || isOwn else {
-            return CommandFailure(
-                .denied,
-                failure: message,
-                cause: "the request needs an admin, no ACL or role permits it, or the login "
-                    + "has expired",
-                fix:
-                    "use another --user, or ask an admin to check '\(connection.aclListCommand)' or "
-                    + "the user's roles in the keyspace"
+            return connection.denied(
+                message,
+                cause: "no ACL or etcd role allows the request, or the login has expired",
+                keyspace: keyspace
             )
         }
         guard !error.isUnimplemented else {

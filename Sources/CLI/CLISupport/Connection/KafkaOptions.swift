@@ -89,13 +89,9 @@ package struct KafkaOptions: ParsableArguments {
         case .refused(.saslAuthenticationFailed, _): connection.loginFailed
         case .refused(.throttlingQuotaExceeded, let message): connection.throttled(message)
         case .refused(let code, let message) where deniedResource(code) != nil:
-            CommandFailure(
-                .denied,
-                failure: message,
-                cause:
-                    "no ACL allows this user the operation on the \(deniedResource(code) ?? ""), "
-                    + "or one denies it",
-                fix: "use another --user, or ask an admin to check: \(connection.aclListCommand)"
+            connection.denied(
+                message,
+                cause: "no ACL allows the request on the \(deniedResource(code) ?? "")"
             )
         case .refused(let code, let message):
             CommandFailure(

@@ -8,6 +8,9 @@ package struct CommandFailure: Error {
     package var error: CLIError
     package var exitCode: ExitCode
 
+    /// Set if an ACL could allow the request.
+    package var denial: Denial?
+
     package init(_ error: CLIError, _ exitCode: ExitCode = .failure) {
         self.error = error
         self.exitCode = exitCode

@@ -21,10 +21,7 @@ struct BackupLocation: ParsableArguments {
         throw ValidationError("--object-store cannot be combined with --endpoints or --context.")
     }
 
-    func isCluster() throws -> Bool {
-        try (namesCluster || store.settings() == nil)
-            && http.shared.settings(for: .http, endpoints: http.endpoints).origin != .builtIn
-    }
+    func isCluster() throws -> Bool { try namesCluster || store.settings() == nil }
 }
 
 /// The arguments of a command that reads one backup.
