@@ -33,7 +33,7 @@ docker-image = docker build $(2) --tag $(REGISTRY)/$(1):$(IMAGE_TAG) . \
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 9092, console on 8080); ARGS adds flags
+run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 9092, Redis on 6379, console on 8080); ARGS adds flags
 	bin/martlet start --dev $(ARGS)
 
 test: ## build and run the Swift tests; MODULE=Journal for one module, FILTER=regex for some tests

@@ -4,6 +4,7 @@ name: n1
 data-dir: /var/lib/martlet
 etcd: 0.0.0.0:2379
 kafka: 0.0.0.0:9092
+resp: 0.0.0.0:6379
 http: 0.0.0.0:8080
 cluster: n1=127.0.0.1:2380
 

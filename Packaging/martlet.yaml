@@ -9,6 +9,7 @@ name: n1
 data-dir: /var/lib/martlet
 etcd: 127.0.0.1:2379
 kafka: 127.0.0.1:9092
+resp: 127.0.0.1:6379
 http: 127.0.0.1:8080
 cluster: n1=127.0.0.1:2380
 

@@ -116,6 +116,7 @@ Resources:
       SecurityGroupIngress:
         - {IpProtocol: tcp, FromPort: 2379, ToPort: 2379, CidrIp: !Ref ClientCidr, Description: etcd}
         - {IpProtocol: tcp, FromPort: 9092, ToPort: 9092, CidrIp: !Ref ClientCidr, Description: Kafka}
+        - {IpProtocol: tcp, FromPort: 6379, ToPort: 6379, CidrIp: !Ref ClientCidr, Description: Redis}
         - {IpProtocol: tcp, FromPort: 8080, ToPort: 8080, CidrIp: !Ref ClientCidr, Description: health and metrics}
         - {IpProtocol: tcp, FromPort: 8443, ToPort: 8443, CidrIp: !Ref ClientCidr, Description: admin API}
 
@@ -299,6 +300,7 @@ Resources:
             cluster: n1=$n1:2380,n2=$n2:2380,n3=$n3:2380
             etcd: $address:2379
             kafka: $address:9092
+            resp: $address:6379
             http: $address:8080
             listener: protocol=http,name=admin,address=$address:8443,tls=on
             cert-file: /etc/martlet/tls/server.pem
@@ -324,7 +326,7 @@ Resources:
 
 Outputs:
   Endpoints:
-    Description: The etcd endpoints. Kafka is on port 9092 of the same addresses.
+    Description: The etcd endpoints. Kafka is on port 9092, and Redis on 6379, of the same addresses.
     Value: !Sub "${Interface1.PrimaryPrivateIpAddress}:2379,${Interface2.PrimaryPrivateIpAddress}:2379,${Interface3.PrimaryPrivateIpAddress}:2379"
   AdminSecret:
     Description: The secret with the CAs and the admin's certificate, as a tarball in base64.

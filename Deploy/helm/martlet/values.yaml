@@ -24,6 +24,7 @@ commonLabels: {}
 
 # Node settings from docs/reference/configuration.md, such as `log-level: debug`. Changing one restarts the
 # Pods one at a time. The chart itself sets the names, addresses, listeners and certificates.
+# With auth, Redis clients are served on port 6379; `resp: ""` turns that off. Without auth, set `resp: 0.0.0.0:6379`.
 config:
   log-format: json
 
@@ -79,8 +80,9 @@ external:
   domain: ""
   # A multiple of 10, which limits a cluster with type NodePort to 10 Pods.
   nodePort: 30090
-  # Also expose the etcd API, or the admin API and the console, on the Service for first connections.
+  # Also expose the etcd API, the Redis port, or the admin API and the console, on the Service for first connections.
   etcd: true
+  redis: false
   admin: false
   annotations: {}
   loadBalancerSourceRanges: []

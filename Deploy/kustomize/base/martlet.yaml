@@ -43,6 +43,7 @@ spec:
     - {name: admin, port: 8443, targetPort: admin}
     - {name: etcd, port: 2379, targetPort: etcd}
     - {name: kafka, port: 9092, targetPort: kafka}
+    - {name: resp, port: 6379, targetPort: resp}
 ---
 apiVersion: v1
 kind: Service
@@ -64,6 +65,7 @@ spec:
     - {name: admin, port: 8443, targetPort: admin}
     - {name: etcd, port: 2379, targetPort: etcd}
     - {name: kafka, port: 9092, targetPort: kafka}
+    - {name: resp, port: 6379, targetPort: resp}
     - {name: peer, port: 2380, targetPort: peer}
     - {name: http, port: 8080, targetPort: http}
 ---
@@ -171,6 +173,7 @@ spec:
             - {name: admin, containerPort: 8443}
             - {name: etcd, containerPort: 2379}
             - {name: kafka, containerPort: 9092}
+            - {name: resp, containerPort: 6379}
             - {name: peer, containerPort: 2380}
             - {name: http, containerPort: 8080}
           startupProbe:

@@ -96,6 +96,7 @@ struct Demo: AsyncParsableCommand {
                     ListenerConfiguration(.etcd, address: address(node, 0)),
                     ListenerConfiguration(.kafka, address: address(node, 2)),
                     ListenerConfiguration(.http, address: address(node, 3)),
+                    ListenerConfiguration(.resp, address: address(node, 4)),
                 ],
                 peer: member.peer,
                 members: members,
@@ -103,11 +104,6 @@ struct Demo: AsyncParsableCommand {
             )
             configuration.adminAPI.mode = .anonymous
             configuration.ownBackupStore = .directory(path: "\(directory)/store")
-            if load {
-                configuration.listeners.append(
-                    ListenerConfiguration(.resp, address: address(node, 4))
-                )
-            }
             return configuration
         }
     }
@@ -150,6 +146,8 @@ struct Demo: AsyncParsableCommand {
         let first = addresses(.http).first ?? ""
         let login = admin.map { " --user \($0.name)" } ?? ""
         let kcat = admin == nil ? "kcat -b \(brokers) -L\n  " : ""
+        let redis = addresses(.resp).first ?? ""
+        let redisLogin = admin.map { " --user \($0.name) --askpass" } ?? ""
         let password = admin.map { "\nLog in as \($0.name) with the password \($0.password)" } ?? ""
         return """
             Martlet \(Version.number): \(Count.of(running.count, "node")) on loopback. Ctrl-C stops the demo and deletes its data. Try:
@@ -158,6 +156,7 @@ struct Demo: AsyncParsableCommand {
               etcdctl --endpoints \(endpoints)\(login) get hello
               etcdctl --endpoints \(endpoints)\(login) endpoint status -w table
               martlet topic \(load ? "describe" : "create") --endpoints \(brokers)\(login) orders
+              redis-cli -u redis://\(redis)\(redisLogin) set greeting hello
               \(kcat)curl http://\(first)/readyz
               martlet cluster status --endpoints \(endpoints)\(login)
 

@@ -186,7 +186,7 @@ public struct Setting: Sendable, Hashable {
         "resp",
         "host:port",
         arity: .list,
-        "An address to serve the cache on, with Redis's protocol. The node then holds a share of the cache. Repeatable."
+        "An address to serve Redis clients on. With --dev and the default --etcd, it is 127.0.0.1:6379 if that is free. Repeatable."
     )
     static let dns = Setting(
         "dns",

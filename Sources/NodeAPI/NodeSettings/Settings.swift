@@ -85,16 +85,21 @@ public struct Settings {
         case (.name, .etcd): return "default"
         case (.dataDirectory, .development): return "martlet-data"
         case (.dataDirectory, .etcd): return (self[.name]?.text ?? "default") + ".etcd"
+        case (.resp, .development):
+            // Only one node of a host can have etcd's default port, so nodes never compete for this one.
+            let hasDefaultPorts = self[.etcd] == nil && defaultText(.etcd) != nil
+            return hasDefaultPorts && !isReplacedByListener(setting) ? "127.0.0.1:6379" : nil
         case (.etcd, _), (.kafka, _), (.http, _):
-            let isReplaced = values(.listener).contains { listener in
-                listener.items.contains {
-                    $0.text.filter { $0 != " " } == "protocol=\(setting.name)"
-                }
-            }
             let isUnwanted =
                 self[EtcdSettings.listenClients] != nil || style == .etcd && setting != .etcd
-            return isReplaced || isUnwanted ? nil : setting.defaultText
+            return isReplacedByListener(setting) || isUnwanted ? nil : setting.defaultText
         default: return setting.defaultText
+        }
+    }
+
+    private func isReplacedByListener(_ port: Setting) -> Bool {
+        values(.listener).contains { listener in
+            listener.items.contains { $0.text.filter { $0 != " " } == "protocol=\(port.name)" }
         }
     }
 

@@ -48,6 +48,7 @@ public final class Node: Sendable {
         isolation: PeerIsolation? = nil,
         onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) async throws(CLIError) -> Node {
+        let given = await given.omittingUnavailableListeners()
         let timeline = EventTimeline()
         let log = given.log.open(node: given.name).recording(in: timeline)
         for warning in given.warnings {

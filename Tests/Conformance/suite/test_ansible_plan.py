@@ -19,10 +19,10 @@ GIVEN = {"address": None, "certs": "c", "group": "g", "settings": {}, "canary_se
 GIVEN["wait_seconds"] = "600"
 
 
-def host(number, member="", **files):
+def host(number, member="", resp_in_use=False, **files):
     keys = ("live", "good", "ca", "client_ca", "tls", "releases")
     state = {key: b64encode(files.get(key, "").encode()).decode() for key in keys}
-    output = json.dumps(state | {"id": member, "running": member != ""})
+    output = json.dumps(state | {"id": member, "running": member != "", "resp_in_use": resp_in_use})
     inspection = {"stdout": f"Welcome\r\n{output}\r\n"}
     return {"ansible_host": f"10.0.0.{number}", "martlet_inspection": inspection, "martlet_given": GIVEN}
 
@@ -86,6 +86,18 @@ def test_an_upgrade_holds_the_feature_level_and_resumes_at_the_unfinished_node(h
     plans = {name: {"martlet_plan": decide(hosts, tmp_path, name, "new")} for name in hosts}
     assert turns(plans, list(hosts)) == ["n3", "n1", "n2", "n4"]
     assert decide(hosts, tmp_path, "n3", "old")["action"] == "restart"
+
+
+def test_the_redis_port_is_served_unless_another_program_has_it(hosts, tmp_path):
+    def planned(name, changes, **settings):
+        return decide(hosts | changes, tmp_path, name, settings=settings)["settings"]
+
+    own = planned("n1", {})
+    assert 'resp: "10.0.0.1:6379"' in own
+    assert planned("n1", {"n1": host(1, "a1", resp_in_use=True, live=own, good=own, ca=CA)}) == own
+    assert "resp" not in planned("n4", {"n4": host(4, resp_in_use=True)})
+    assert 'resp: "10.0.0.4:7000"' in planned("n4", {"n4": host(4, resp_in_use=True)}, resp="10.0.0.4:7000")
+    assert "6379" not in planned("n1", {}, listeners=[{"protocol": "resp", "address": "10.0.0.1:7000"}])
 
 
 def test_the_node_reads_the_settings(hosts, tmp_path):

@@ -127,6 +127,7 @@ def test_default_command_serves_the_published_ports_that_are_named(tmp_path, as_
         host.run(MARTLET, "topic", "create", "orders")
         host.kcat("127.0.0.1:9092", "-P", "-t", "orders", input="first\n")
         assert host.kcat("127.0.0.1:9092", "-C", "-t", "orders", "-e") == "first\n"
+        assert host.run("redis-cli", "set", "hello", "world").stdout == "OK\n"
         assert engine.nodes["martlet"].stop() == 0
 
 
@@ -179,6 +180,10 @@ def test_compose_cluster_serves_clients_inside_and_outside(services, tmp_path):
             network.etcdctl(etcd, "put", f"side-{side}", "ok")
             for partition in range(3):
                 network.kcat(kafka, "-P", "-t", "orders", "-p", partition, input=f"{side}-{partition}\n")
+
+        for network, addresses in zip(networks, documented_addresses("Redis"), strict=True):
+            for address in addresses.split(","):
+                assert network.run("redis-cli", "-u", f"redis://{address}", "ping").stdout == "PONG\n"
 
         assert engine.nodes["n1"].stop() == 0
         records = [f"{side}-{partition}" for side in range(2) for partition in range(3)]

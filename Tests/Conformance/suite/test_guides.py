@@ -87,6 +87,13 @@ def secure(machines):
     machines.run_step(close)
     fails(machines, "kv get color --user ''", 77, "requires a login")
     machines.follow("secure", "Use the cluster")
+    redis = "redis-cli -h 10.0.0.2 --tls --cacert certs/client-ca.pem"
+    assert "NOAUTH" in machines.shell(f"{redis} get color").stdout
+    machines.eventually(f"REDISCLI_AUTH=$(cat root.txt) {redis} --user root set color red | grep OK")
+    machines.follow("monitoring", "Scrape the nodes")
+    machines.eventually(
+        f"{CURL} -u prometheus:$(cat prometheus.txt) https://10.0.0.2:2379/metrics | grep orders"
+    )
 
     console = "https://10.0.0.1:8443"
     assert "<title>" in machines.shell(f"{CURL} {console}/").stdout
@@ -209,4 +216,5 @@ def test_the_guides_in_sequence(tmp_path):
         upgrade(machines)
         restore(machines)
         undo_security(machines)
-    assert machines.followed == {(step.command, step.input) for page in PAGES for step in guide(page)}
+    steps = [step for page in PAGES for step in guide(page)] + guide("monitoring", "Scrape the nodes")
+    assert machines.followed == {(step.command, step.input) for step in steps}

@@ -97,6 +97,7 @@ def put_and_produce(network):
     assert network.etcdctl(ETCD, "put", "hello", "world") == "OK\n"
     network.run(MARTLET, "topic", "create", "orders")
     network.kcat(KAFKA, "-P", "-t", "orders", input="first\n")
+    assert network.run("redis-cli", "set", "hello", "world").stdout == "OK\n"
     read_back(network)
 
 
@@ -117,7 +118,7 @@ def test_debian_package_serves_and_keeps_its_data_through_a_purge(deb, root):
         listening = network.run("ss", "--no-header", "-ltn").stdout.splitlines()
         assert {line.split()[3].rsplit(":", 1)[0] for line in listening} == {"127.0.0.1"}
 
-    edited = (root / CONFIG).read_text() + "log-level: warn\n"
+    edited = (root / CONFIG).read_text().replace("resp:", "# resp:") + "log-level: warn\n"
     (root / CONFIG).write_text(edited)
     dpkg(root, "--install", deb)
     assert (root / CONFIG).read_text() == edited

@@ -11,7 +11,7 @@ from harness.kube.martlet_operator import DENIED, OPERATOR, ManagedCluster, Oper
 def test_a_team_keeps_writing_while_a_broken_version_is_rolled_back(tmp_path):
     with KubeCluster(tmp_path) as kube, kube.logs_on_failure():
         operator = Operator(kube, "replicas=1", "leaseSeconds=60")
-        cluster = ManagedCluster(kube, "data").create(settings={"resp": "0.0.0.0:6379"})
+        cluster = ManagedCluster(kube, "data").create()
         cluster.tenant("acme", kube.create_namespace("team"))
         foreign = cluster.add("Topic", f"{kube.create_namespace('other')}/foreign", tenant="acme")
         invalid = cluster.add("Topic", "team/invalid", settings={"retention.ms": "soon"})

@@ -4,15 +4,25 @@ import Testing
 @Suite struct ListenerTests {
     private let tls = "--dev --cert-file c --key-file k"
 
-    @Test func aDevelopmentNodeOpensTheThreeDefaultPorts() throws {
+    @Test func aDevelopmentNodeOpensTheDefaultPorts() throws {
         let node = try node("--dev")
         #expect(
             node.listenerSummaries == [
                 "etcd/default 127.0.0.1:2379", "kafka/default 127.0.0.1:9092",
-                "http/default 127.0.0.1:8080",
+                "http/default 127.0.0.1:8080", "resp/default 127.0.0.1:6379",
             ]
         )
         #expect((node.name, node.dataDirectory, node.peer) == ("n1", "martlet-data", nil))
+    }
+
+    @Test(arguments: [
+        ("--dev", [true]), ("--dev --resp :6379", [false]), ("--dev --resp=", []),
+        ("--dev --listener protocol=resp,address=:1", [false]), ("--dev --etcd :1", []),
+        ("--dev --listener protocol=etcd,address=:1", []),
+        ("--name n1 --data-dir d --cluster n1=:9", []),
+    ])
+    func onlyTheDefaultRedisPortIsOptional(flags: String, optional: [Bool]) throws {
+        #expect(try node(flags).listeners(of: .resp).map(\.isOptional) == optional)
     }
 
     @Test func repeatedAddressesArePairedWithAdvertisedOnes() throws {

@@ -92,14 +92,14 @@ import Testing
         ("--admin-api off --admin-api-queries 3", "--admin-api anonymous"),
     ])
     func aFlagNeedsWhatItTunes(flags: String, prerequisite: String) throws {
-        expectError("would have no effect", "--dev \(flags)")
-        _ = try node("--dev \(flags) \(prerequisite)")
+        expectError("would have no effect", "--dev --etcd :9 \(flags)")
+        _ = try node("--dev --etcd :9 \(flags) \(prerequisite)")
     }
 
     @Test func anEmptyFlagTurnsAPortOff() throws {
         let file = "resp: h:1\ndns: h:2\nxds: h:3\ncache-memory: 64MiB\ndns-domain: a.b"
         let listeners = try node("--dev --config f --resp= --dns= --xds=", file: file).listeners
-        #expect(listeners == (try node("--dev").listeners))
+        #expect(listeners == (try node("--dev --resp=").listeners))
     }
 
     /// The exempt settings only select others, or say how they are read.

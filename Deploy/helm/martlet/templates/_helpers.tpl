@@ -87,6 +87,9 @@ labels:
 {{- define "martlet.clientPorts" -}}
 etcd: 2379
 kafka: 9092
+{{- if and .Values.auth.enabled (not (hasKey .Values.config "resp")) }}
+resp: 6379
+{{- end }}
 {{- if .Values.tls.enabled }}
 admin: 8443
 {{- end }}

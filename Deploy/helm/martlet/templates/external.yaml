@@ -31,6 +31,9 @@ spec:
     {{- if .etcd }}
     - {name: etcd, port: 2379, targetPort: etcd{{ $tcp }}}
     {{- end }}
+    {{- if and .redis (include "martlet.clientPorts" $ | fromYaml).resp }}
+    - {name: resp, port: 6379, targetPort: resp{{ $tcp }}}
+    {{- end }}
     {{- if .admin }}
     - {name: admin, port: 8443, targetPort: admin{{ $tcp }}}
     {{- end }}

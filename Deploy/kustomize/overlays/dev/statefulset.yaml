@@ -15,6 +15,7 @@ spec:
             - {name: POD_FOUNDERS, value: "1", valueFrom: null}
             - {name: POD_TLS, value: "false"}
             - {name: POD_AUTH, value: "false"}
+            - {name: MARTLET_RESP, value: "0.0.0.0:6379"}
             - {name: MARTLET_ADMIN_API, value: anonymous}
             - {name: MARTLET_LOG_FORMAT, value: text}
           resources:

@@ -12,5 +12,5 @@ spec:
     - from:
         - podSelector:
             matchLabels: *cluster
-    # etcd, Kafka, the admin API, and metrics.
-    - ports: [{port: 2379}, {port: 9092}, {port: 8443}, {port: 8080}]
+    # etcd, Kafka, Redis, the admin API, and metrics.
+    - ports: [{port: 2379}, {port: 9092}, {port: 6379}, {port: 8443}, {port: 8080}]

@@ -65,7 +65,7 @@ struct Banner: CustomStringConvertible {
             case .etcd: "etcd v3 API"
             case .kafka: "Kafka API"
             case .http: "HTTP"
-            case .resp: "Cache"
+            case .resp: "Redis API"
             case .dns: "DNS"
             case .xds: "xDS"
             }
@@ -104,10 +104,11 @@ struct Banner: CustomStringConvertible {
         let etcd = node.listeners(of: .etcd)
         if let plain = etcd.first(where: { $0.tls == nil }) {
             let endpoints = "--endpoints \(local(plain))"
+            let redis = node.listeners(of: .resp).first { $0.tls == nil }.map(local)
             return [
                 "Ready. Try:  \(program) kv put \(endpoints) hello world",
                 "             etcdctl \(endpoints) get hello",
-            ]
+            ] + (redis.map { ["             redis-cli -h \($0.host) -p \($0.port) ping"] } ?? [])
         }
         let health = node.listeners(of: .http).first { $0.tls == nil }
         let first = health.map { "Ready. Try:  curl http://\(local($0))/readyz" } ?? "Ready."

@@ -50,6 +50,9 @@ public struct ListenerConfiguration: Sendable, Equatable {
     /// Whether the common name of a client's certificate is its user name.
     public var identifiesUserByCertificate = true
 
+    /// Whether the node starts without this listener if another program has its port.
+    public var isOptional = false
+
     public init(_ service: Service, name: String = defaultName, address: Address) {
         self.service = service
         self.name = name

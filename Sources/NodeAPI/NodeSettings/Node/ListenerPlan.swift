@@ -39,6 +39,7 @@ struct ListenerPlan {
     private mutating func addServiceListeners() throws(CLIError) {
         for value in settings.items(.resp) where !value.text.isEmpty {
             try add(.resp, at: try value.address(), usesTLS: security.files != nil, from: value)
+            listeners[listeners.count - 1].isOptional = settings[.resp] == nil
         }
         for value in settings.items(.dns) where !value.text.isEmpty {
             try add(.dns, at: try value.address(), usesTLS: false, from: value)

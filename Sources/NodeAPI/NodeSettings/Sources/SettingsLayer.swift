@@ -3,6 +3,11 @@ public struct SettingWarning: Sendable, Equatable {
     /// The flag, variable or key concerned.
     public var setting: String
     public var message: String
+
+    public init(setting: String, message: String) {
+        self.setting = setting
+        self.message = message
+    }
 }
 
 /// The settings from one source: the flags, one family of variables, or a file.

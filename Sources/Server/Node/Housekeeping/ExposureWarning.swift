@@ -67,7 +67,11 @@ struct ExposureWarning {
                 "etcd \(listener.address): anyone can use the keyspaces without etcd authentication"
         case .kafka: return "kafka \(listener.address): anyone can read, write and delete topics"
         case .resp: return "resp \(listener.address): anyone can read and write the cache"
-        case .http, .dns, .xds: return nil
+        case .http:
+            let isOpen =
+                node.adminAPI.mode == .anonymous && !policy.anonymousAccess.protects(listener)
+            return isOpen ? "http \(listener.address): anyone can use the admin API" : nil
+        case .dns, .xds: return nil
         }
     }
 }

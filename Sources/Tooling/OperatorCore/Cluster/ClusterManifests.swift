@@ -62,8 +62,13 @@ public struct ClusterManifests: Sendable {
             .map { name, number -> JSONValue in
                 ["name": .string(name), "port": .integer(number), "targetPort": .string(name)]
             }
+        // The Pods do not declare this port, because a change of their template would restart every cluster.
+        let redis: JSONValue = [
+            "name": "resp", "port": .integer(ClusterNames.redisPort),
+            "targetPort": .integer(ClusterNames.redisPort),
+        ]
         var spec: [String: JSONValue] = [
-            "selector": .texts(names.selectorLabels), "ports": .array(ports),
+            "selector": .texts(names.selectorLabels), "ports": .array(ports + [redis]),
         ]
         if isHeadless { (spec["clusterIP"], spec["publishNotReadyAddresses"]) = ("None", true) }
         return object(.service, key, ["spec": .fields(spec)])

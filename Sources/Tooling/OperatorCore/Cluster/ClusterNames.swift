@@ -5,6 +5,7 @@ public struct ClusterNames: Sendable {
     public static let etcdPort = 2379
     public static let adminPort = 8443
     public static let kafkaPort = 9092
+    public static let redisPort = 6379
 
     public let key: ObjectKey
 

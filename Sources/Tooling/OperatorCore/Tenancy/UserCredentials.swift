@@ -81,6 +81,7 @@ public struct UserCredentials: Sendable {
                 "username": prefix + user.localName, "password": password, "ca.crt": authority,
                 "bootstrap-servers": "\(cluster.serviceHost):\(ClusterNames.kafkaPort)",
                 "etcd-endpoints": "https://\(cluster.serviceHost):\(ClusterNames.etcdPort)",
+                "redis-url": "rediss://\(cluster.serviceHost):\(ClusterNames.redisPort)",
             ]
         )
         secret.annotations = [Marks.user: owner]

@@ -2,6 +2,8 @@
 
 import re
 
+from ports import free_port
+
 from .runbook import ADDRESS, DATA_DIRECTORY, ROLES, Runbook, Step, section, steps
 from .system import ROOT
 
@@ -43,4 +45,5 @@ class ServiceRunbook(Runbook):
 
     def _localize(self, text, node):
         text = ADDRESS.sub(lambda m: getattr(self._node(int(m[1])), ROLES[m[2]]), text)
+        text = re.sub(r"\b10\.0\.0\.\d+:6379", lambda _: f"127.0.0.1:{free_port()}", text)
         return text.replace("/etc/martlet", str(node.folder)).replace(DATA_DIRECTORY, str(node.data))

@@ -161,6 +161,7 @@ def plan(cluster: Record, name: str, health: str, release: str, extra: Record) -
             seeds = [_at(address, 2380) for other, address in addresses.items() if other in members.values()]
             membership = {"join": ",".join(seeds)}
         good = host["good"] if host["has_data"] else ""
+        extra = {**_redis_port(host, addresses[name], extra), **extra}
         settings = _settings(name, addresses[name], membership, release, good, extra)
     except Refusal as refusal:
         return {"problem": str(refusal)}
@@ -180,6 +181,14 @@ def plan(cluster: Record, name: str, health: str, release: str, extra: Record) -
         # The report names a member by its ID until it has started.
         "unstarted": [member for member, label in members.items() if label.lstrip("0") == member],
     }
+
+
+def _redis_port(host: Record, address: str, extra: Record) -> Record:
+    """The default `resp` setting; none if a listener replaces it, or another program has the port."""
+    listeners = json.dumps([extra.get("listener"), extra.get("listeners")])
+    is_replaced = re.search(r'protocol(=|": ")resp\b', listeners)
+    is_taken = host["resp_in_use"] and not _parse(host["live"]).get("resp", "").endswith(":6379")
+    return {} if is_replaced or is_taken else {"resp": _at(address, 6379)}
 
 
 def _settings(name: str, address: str, membership: Record, release: str, good: str, extra: Record) -> str:

@@ -166,6 +166,7 @@ class Application(Release):
         self.secret = cluster.kube.secret(user.name, user.namespace)
         self.host = self.secret["bootstrap-servers"].removesuffix(":9092")
         assert self.secret["etcd-endpoints"] == f"https://{self.host}:2379"
+        assert self.secret["redis-url"] == f"rediss://{self.host}:6379"
 
     def login(self):
         ca = self.kube.folder / f"{self.namespace}-application-ca.crt"
