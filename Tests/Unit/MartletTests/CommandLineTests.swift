@@ -28,6 +28,31 @@ struct CommandLineTests {
         }
     }
 
+    @Test(arguments: [
+        ("produce -k key orders first", "--operation write --topic orders"),
+        ("consume --group=billing orders", "--operation read --topic orders --group billing"),
+        ("kv put --user acme/bob key value", "--operation write --keyspace jobs"),
+        ("flag get -s shop", "--operation read --flag-set shop"),
+        ("queue consume workers a b", "--operation read --group workers --topic a --topic b"),
+        ("produce __audit first", nil), ("cluster status", nil),
+    ])
+    func aDenialNamesItsGrant(line: String, rule: String?) {
+        let explained: CLIError? = CommandPermissions.explain(
+            Denial(login: "acme/bob", keyspace: "jobs"),
+            CLIError(failure: "denied", cause: "", fix: ""),
+            in: line.split(separator: " ").map(String.init)
+        )
+        let grant: Substring? = explained?.fix.split(separator: ";").first
+        let start = "an admin can grant it: martlet acl add --tenant acme --allow bob "
+        #expect(grant.map(String.init) == rule.map { start + $0 })
+    }
+
+    @Test func suggestionsForAnAdminHaveNoLogin() {
+        let words = ["kv", "get", "k", "--endpoints", "h:1", "--user", "bob", "--context", "own"]
+        let completer = HintCompleter(words: words, carriesLogin: false)
+        #expect(completer.completing("martlet acl list") == "martlet acl list --endpoints h:1")
+    }
+
     @Test func everyCommandIsInAGroup() {
         #expect(Martlet.configuration.ungroupedSubcommands.isEmpty)
     }

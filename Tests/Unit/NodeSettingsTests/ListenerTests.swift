@@ -49,11 +49,11 @@ import Testing
         ("--client-ca-file a --kafka-auth password", "tls:c ca:a", "tls:c password"),
         ("--kafka-auth none", "tls:c", "tls:c"),
     ])
-    func theNodesSecurityAppliesToEtcdAndKafka(flags: String, etcd: String, kafka: String) throws {
+    func theNodesSecurityAppliesToEachProtocol(flags: String, etcd: String, kafka: String) throws {
         #expect(
             try node("\(tls) \(flags)").listenerSummaries == [
                 "etcd/default 127.0.0.1:2379 \(etcd)", "kafka/default 127.0.0.1:9092 \(kafka)",
-                "http/default 127.0.0.1:8080",
+                "http/default 127.0.0.1:8080", "resp/default 127.0.0.1:6379 \(etcd)",
             ]
         )
     }
