@@ -75,10 +75,8 @@ struct LiveCache: Sendable {
         return nil
     }
 
-    /// Accompanies a change that takes a prefix back in time; its value differs from any earlier one.
-    var restoreMark: PutRequest {
-        PutRequest(key: CacheRule.restoreMarkKey, value: ByteSlice("\(revision)"))
-    }
+    /// Accompanies a change that takes a prefix back in time.
+    var restoreMark: PutRequest { CacheRule.restoreMark(at: revision) }
 
     /// Changes the rules in one transaction, unless one has been written or a move has begun since.
     func change(_ changes: [RequestOp.Request]) async throws {

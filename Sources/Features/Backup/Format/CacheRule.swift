@@ -23,6 +23,11 @@ public struct CacheRule: Codable, Sendable, Equatable {
     /// The key that is written whenever a restore replaces a rule or its partitions, which stops a mirror.
     public static let restoreMarkKey: ByteSlice = "restored"
 
+    /// Writes `restoreMarkKey`; the current `revision` of the rules makes its value differ from any earlier one.
+    public static func restoreMark(at revision: Int64) -> PutRequest {
+        PutRequest(key: restoreMarkKey, value: ByteSlice("\(revision)"))
+    }
+
     /// A partition has one row for each key: this tag, the database, 6 bytes, and the key (docs/design/durable.md).
     public static let keyRows: Range<ByteSlice> = "k"..<"l"
 

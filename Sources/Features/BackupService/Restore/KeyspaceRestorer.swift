@@ -182,7 +182,7 @@ struct KeyspaceRestorer: Sendable {
             // Rules that are absent or still being imported have no mirror, and a write would fail their import.
             guard let revision = try await cluster.revision(of: rules, in: record.id), revision > 1
             else { return }
-            let mark = PutRequest(key: CacheRule.restoreMarkKey, value: ByteSlice("\(revision)"))
+            let mark = CacheRule.restoreMark(at: revision)
             _ = try await cluster.keyspace(rules, in: record.id).call(mark)
         }
     }
