@@ -35,6 +35,12 @@ import Testing
             return try partitions.execute(batch)
         }
 
+        /// The hits and the misses.
+        var lookups: [Int] {
+            let all = partitions.counts + [KeyCounts().adding(store.counters, times: 1)]
+            return [all.reduce(0) { $0 + $1.hits }, all.reduce(0) { $0 + $1.misses }]
+        }
+
         /// What clients can see of the keys.
         func contents() throws -> [ByteSlice] {
             try execute([
@@ -73,6 +79,16 @@ import Testing
         let after = try site.contents()
         #expect(try after == unlimited.contents())
         #expect(after != before)
+    }
+
+    @Test(arguments: Home.allCases, [["mget s absent"], ["get absent", "lrange l 0 0"]])
+    func aRepeatedReadIsCountedOnce(home: Home, unit: [String]) throws {
+        let site = try Site(home)
+        let before = site.lookups
+        let bytes = try sizeAsked(by: site.execute(unit, within: Self.small))
+        #expect(site.lookups == before)
+        _ = try site.execute(unit, within: Allowance(bytes: bytes, isStrict: true))
+        #expect(site.lookups == before.map { $0 + 1 })
     }
 
     @Test(arguments: Home.allCases)

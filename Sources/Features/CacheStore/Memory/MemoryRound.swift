@@ -37,6 +37,7 @@ public final class MemoryRound {
     private let data: BackedData?
     private let scope: OwnerScope
     private let formerWork: Int
+    private let formerLookups: KeyCounts
     private var batchCount = 0
     private var writers: [CacheKey: Int] = [:]
 
@@ -91,8 +92,11 @@ public final class MemoryRound {
             store, tenant, now, ranges, data
         )
         scope = OwnerScope(in: store, of: tenant, now: now, ranges: ranges, source: source)
-        formerWork = store.workBytes
+        (formerWork, formerLookups) = (store.workBytes, store.lookups)
     }
+
+    /// The hits and misses of the units that have been executed; valid until the view is used otherwise.
+    public var lookups: KeyCounts { store.lookups(since: formerLookups) }
 
     /// Whether volatile keys have changes that depend on the commit.
     public var hasVolatileWrites: Bool { !savepoints.isEmpty }
@@ -108,6 +112,7 @@ public final class MemoryRound {
                 batch.operations[lengths.count..<lengths.count + count], reply.count
             )
             var executor = Executor(for: batch, on: store, in: scope, scripts: scripts, now: now)
+            let counted = store.lookups
             let verdict = run(unit, within: batch.allowance) {
                 executor.execute(unit, reply: &reply, lengths: &lengths)
                 return (executor.refusal, reply.count - start)
@@ -117,6 +122,7 @@ public final class MemoryRound {
                 surcharge.add(executor.surcharge)
                 continue
             }
+            store.discount(store.lookups(since: counted), of: tenant)
             reply.truncate(to: start)
             lengths.removeSubrange(unit.startIndex...)
             if case .needsMemory(let bytes) = verdict {

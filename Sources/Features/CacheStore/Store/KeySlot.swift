@@ -34,9 +34,8 @@ struct KeySlot {
 
     /// Counts a hit or a miss, and marks the key as used.
     func noteRead() {
-        guard let position else { return space.tally.counters.misses += 1 }
-        space.tally.counters.hits += 1
-        table.touch(at: position, by: &store.policy, now: now)
+        store.noteLookup(isHit: exists, in: space)
+        noteUse()
     }
 
     func noteUse() { if let position { table.touch(at: position, by: &store.policy, now: now) } }

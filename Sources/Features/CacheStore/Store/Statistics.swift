@@ -25,12 +25,46 @@ extension Store {
         stripes.reduce(into: Counters()) { $0.add($1.tallies[tenant]?.counters ?? Counters()) }
     }
 
+    func noteLookup(isHit: Bool, in space: TenantSpace) {
+        if isHit {
+            space.tally.counters.hits += 1
+            lookups.hits += 1
+        } else {
+            space.tally.counters.misses += 1
+            lookups.misses += 1
+        }
+    }
+
+    /// The lookups through this view since it had counted `former`.
+    func lookups(since former: KeyCounts) -> KeyCounts {
+        var counts = KeyCounts()
+        (counts.hits, counts.misses) = (lookups.hits - former.hits, lookups.misses - former.misses)
+        return counts
+    }
+
+    /// Takes back the lookups of commands that were undone, and may run again.
+    public func discount(_ counts: KeyCounts, of tenant: TenantID) {
+        var (hits, misses) = (UInt64(clamping: counts.hits), UInt64(clamping: counts.misses))
+        for number in stripes.indices where mayUse(stripe: number) {
+            guard let tally = stripes[number].tallies[tenant] else { continue }
+            let taken = (
+                hits: min(hits, tally.counters.hits), misses: min(misses, tally.counters.misses)
+            )
+            tally.counters.hits -= taken.hits
+            tally.counters.misses -= taken.misses
+            (hits, misses) = (hits - taken.hits, misses - taken.misses)
+        }
+        lookups.hits -= counts.hits
+        lookups.misses -= counts.misses
+    }
+
     /// Counts a read that a keyspace has answered as a miss, after its command has counted a hit.
     func noteFetch(of key: CacheKey, of tenant: TenantID) {
-        let tally = stripes[stripe(of: key.partition)].space(of: tenant).tally
-        guard tally.counters.hits > 0 else { return }
-        tally.counters.hits -= 1
-        tally.counters.misses += 1
+        let space = stripes[stripe(of: key.partition)].space(of: tenant)
+        guard space.tally.counters.hits > 0 else { return }
+        space.tally.counters.hits -= 1
+        lookups.hits -= 1
+        noteLookup(isHit: false, in: space)
     }
 
     func noteRefusal(of tenant: TenantID) {

@@ -84,6 +84,9 @@ public final class Store {
     /// It wraps around.
     public internal(set) var workBytes = 0
 
+    /// The hits and misses that were counted through this view.
+    var lookups = KeyCounts()
+
     /// The bytes that commands have stored although their requests did not carry them: padding and copies.
     ///
     /// It wraps around.
@@ -361,13 +364,13 @@ public final class Store {
         guard let table = space.table(space.index(of: key.partition, in: key.database)),
             let position = table.position(of: key)
         else {
-            space.tally.counters.misses += 1
+            noteLookup(isHit: false, in: space)
             reply.null()
             return true
         }
         guard table.entries[position].container == nil, !table.entries[position].isExpired(at: now)
         else { return false }
-        space.tally.counters.hits += 1
+        noteLookup(isHit: true, in: space)
         table.touch(at: position, by: &policy, now: now)
         reply.bulk(table.entries[position].value)
         return true
@@ -375,9 +378,11 @@ public final class Store {
 
     private func space(for partition: Int, of tenant: TenantID) -> TenantSpace {
         let number = stripe(of: partition)
-        precondition((confinement ?? .max) >> number & 1 == 1, "another thread may use the stripe")
+        precondition(mayUse(stripe: number), "another thread may use the stripe")
         return stripes[number].space(of: tenant)
     }
+
+    func mayUse(stripe number: Int) -> Bool { (confinement ?? .max) >> number & 1 == 1 }
 
     /// Runs `body` with one of a tenant's tables, and then evicts what exceeds the limit.
     private func withTable<Result>(

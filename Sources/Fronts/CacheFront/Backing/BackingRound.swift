@@ -13,6 +13,7 @@ final class BackingRound {
         var needs: BackedNeeds
         var changes: [MemoryRound.Change]
         var watches: [CacheKey: WatchTable.Registration]
+        var lookups: KeyCounts
         var hasJointWrite: Bool
         var mayDelay: Bool
     }
@@ -66,7 +67,10 @@ final class BackingRound {
             var isStored = false
             defer {
                 let (tenant, isCertain) = (backing.tenant, !mayHaveCommitted)
-                node.state.withLock { $0.release(tenant, isStored: isStored, isCertain: isCertain) }
+                node.state.withLock {
+                    $0.release(tenant, isStored: isStored, isCertain: isCertain)
+                    if !isStored { $0.store.discount(outcome.lookups, of: tenant) }
+                }
             }
             isStored = try await store(&outcome, in: tenure)
             guard isStored else {
@@ -180,6 +184,7 @@ final class BackingRound {
                 needs: round.needs,
                 changes: changes,
                 watches: watches,
+                lookups: round.lookups,
                 hasJointWrite: round.hasJointWrite,
                 mayDelay: state.mayDelayWrites(of: tenant, at: now.instant)
             )
