@@ -122,6 +122,7 @@ public final class CacheFront: ProtocolFront {
         for body in exchange(&postponed, with: []) { body() }
         peerBuffers.grant()
         buffers.grant()
+        if buffers.hasWaiters || peerBuffers.hasWaiters { node.noteShortageOfBuffers() }
         if now >= nextShedding, !sessions.isEmpty, buffers.isShort {
             nextShedding = now + Limits.sheddingNanoseconds
             for session in sessions.valuesByKey { session.shedMemory(at: node.now().instant) }

@@ -72,6 +72,9 @@ public final class CacheNode: Sendable {
     let buffers: SharedBudget
     let audience = Audience()
 
+    /// When a client of any shard last waited for `buffers`, or was closed for lack of them.
+    private let shortageAt = Mutex<Instant?>(nil)
+
     /// The published messages that other nodes have yet to acknowledge; publishers wait beyond it.
     let messageBacklog = SharedBudget(limit: 8 << 20)
 
@@ -92,6 +95,13 @@ public final class CacheNode: Sendable {
     public let storedBytes: @Sendable () -> Int
 
     public var memoryGauge: MemoryGauge { MemoryGauge(.cacheBuffers, buffers) }
+
+    func noteShortageOfBuffers() { shortageAt.withLock { $0 = now().instant } }
+
+    /// Whether there has been a shortage since about the last search for slow clients.
+    func wasShortOfBuffers(at now: Instant) -> Bool {
+        shortageAt.withLock { $0.map { now < $0 + 2 * Limits.sheddingNanoseconds } ?? false }
+    }
 
     public init(
         _ settings: Settings,

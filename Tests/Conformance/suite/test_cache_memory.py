@@ -234,6 +234,19 @@ def test_a_stalled_client_makes_way_for_one_that_waits(site):
         assert stalled.file.read() == b""
 
 
+@pytest.mark.long
+def test_a_slow_upload_succeeds_while_nobody_waits(site):
+    request = encode(b"ECHO", LARGE * 2)
+    with site.connect(site.nodes[0]) as slow:
+        # It exceeds the buffers, and takes longer than the 6 s after which a stalled one is closed.
+        for start in range(0, len(request), MIB // 4):
+            slow.socket.sendall(request[start : start + MIB // 4])
+            time.sleep(0.25)
+        assert slow.read() == ("$", LARGE * 2)
+        slow.socket.sendall(request[:1_000])
+        assert slow.file.read() == b""
+
+
 def test_idle_time_does_not_count_against_a_large_request(site):
     node, request = site.nodes[0], encode(b"ECHO", LARGE[: MIB // 2])
     with site.connect(node) as pooled, site.connect(node) as other:

@@ -71,6 +71,9 @@ public final class CacheSession: ProtocolSession, CommandSource {
     /// Since when the session has held much memory while it waits for its client, or for a blocking command.
     private var awaitsClientSince: Instant?
 
+    /// When input last arrived during such a wait.
+    private var inputAt = Instant.zero
+
     public init(_ front: CacheFront, listener: CacheListener) {
         self.front = front
         self.listener = listener
@@ -120,6 +123,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
     public func receive(_ bytes: UnsafeRawBufferPointer) {
         if isClosing { return }
         parser.append(bytes)
+        if awaitsClientSince != nil, needsInput { inputAt = front.node.now().instant }
         // A socket that the client has closed is read even without room, and parsing takes more.
         guard let interpreter, interpreter.client.claim.isWaiting, needsInput else { return run() }
         accountForBuffers(of: interpreter)
@@ -170,6 +174,10 @@ public final class CacheSession: ProtocolSession, CommandSource {
         channel?.resumeReading()
         guard var since = awaitsClientSince, claim.delaysOthers || claim.isExhausted else { return }
         if !interpreter.isInTransaction { since = max(since, client.activity.at) }
+        // While no other client lacks memory, a request may arrive at any rate.
+        if !claim.delaysOthers, !front.node.wasShortOfBuffers(at: now) {
+            since = max(since, inputAt)
+        }
         let granted = UInt64(keptBytes) * Limits.slowClientNanosecondsPerByte
         if now >= since + Limits.slowClientNanoseconds + granted { close() }
     }
@@ -370,7 +378,10 @@ public final class CacheSession: ProtocolSession, CommandSource {
         let isUnlimited =
             subscribed > 0 || interpreter.client.activity.command?.describesServer == true
         let former = exchange(&unlimitedBytes, with: isUnlimited ? subscribed + unsentBytes : 0)
-        if unlimitedBytes > max(former, small, Limits.outputBytes), claim.isExhausted { close() }
+        if unlimitedBytes > max(former, small, Limits.outputBytes), claim.isExhausted {
+            front.node.noteShortageOfBuffers()
+            close()
+        }
     }
 }
 
