@@ -54,10 +54,11 @@ extension Keyspace {
                 return importResponse
             }
             try checkFence(of: update, hasStep: request.step != nil)
-            if request.step == nil { try append(update) }
+            if request.step == nil, update.emptyRevision == 0 { try append(update) }
         } catch {
             throw .importing(error)
         }
+        if update.emptyRevision != 0 { return try appendEmptyRevision(request) }
         if request.step != nil {
             let former = contentImportID
             defer { if case .running = importState { formerImportID = former } }
@@ -69,6 +70,24 @@ extension Keyspace {
             isMirror = true
         }
         if update.promote { promote() }
+        return importResponse
+    }
+
+    /// A revision without versions is always compacted, because readers of history expect no gaps.
+    private mutating func appendEmptyRevision(
+        _ request: ImportKeyspaceRequest
+    ) throws(KeyspaceError) -> ImportKeyspaceResponse {
+        let next = revision.next.number
+        let expected = MirrorUpdate(
+            expectedCheckpoint: revisionMirror?.checkpoint ?? .empty,
+            emptyRevision: next
+        )
+        guard request.step == nil, request.mirror == expected, next <= ImportOrigin.client.numberMax
+        else { throw .importing(.invalid("the empty revision is malformed or out of order")) }
+        // The mirror has given up the snapshot that it was sending.
+        if case .running = importState { abortImport() }
+        revision = revision.next
+        _ = try compact(CompactionRequest(revision: next))
         return importResponse
     }
 
@@ -90,7 +109,9 @@ extension Keyspace {
             if case .running = importState { throw .inProgress }
             return
         }
-        let isConditional = hasStep || !update.checkpoint.isEmpty || !update.versions.isEmpty
+        let isConditional =
+            hasStep || !update.checkpoint.isEmpty || !update.versions.isEmpty
+            || update.emptyRevision != 0
         guard !mirror.isPromoted, !isConditional || update.expectedCheckpoint == mirror.checkpoint
         else { throw .superseded }
     }

@@ -25,7 +25,10 @@ struct MachineFactory {
             .importHighRecords, .changeRemoteLog, .changeShare, .changeHighShare, .coordinate,
             .coordinateShareGroup,
         ])
-        catalog.add([.revert, .importJump, .dateRecords], since: .safeDefaults)
+        catalog.add(
+            [.revert, .mirrorEmptyRevision, .importJump, .dateRecords],
+            since: .safeDefaults
+        )
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog
     }

@@ -49,6 +49,9 @@ extension CommandKind {
     /// A change by a mirror that keeps its source's revisions.
     public static let mirrorImport = CommandKind(25)
 
+    /// A `mirrorImport` that adds a revision without versions.
+    public static let mirrorEmptyRevision = CommandKind(75)
+
     /// Proposed by the leader: `advanceTime` with a `ClockReading`.
     public static let recordClock = CommandKind(26)
 
@@ -88,7 +91,11 @@ extension KeyspaceCommand {
         case .importKeyspace: self = .importKeyspace(try ImportKeyspaceRequest(decoding: body))
         case .restoreKeyspace: self = .restoreKeyspace(try ImportKeyspaceRequest(decoding: body))
         case .replaceKeyspace: self = .replaceKeyspace(try ImportKeyspaceRequest(decoding: body))
-        case .mirrorImport: self = .mirrorImport(try ImportKeyspaceRequest(decoding: body))
+        case .mirrorImport, .mirrorEmptyRevision:
+            var request = try ImportKeyspaceRequest(decoding: body)
+            // Release 0.2.0 logs and ignores the field.
+            if kind == .mirrorImport { request.mirror?.emptyRevision = 0 }
+            self = .mirrorImport(request)
         default: throw .malformed("not a keyspace command")
         }
     }

@@ -18,7 +18,7 @@ from harness import create_topic, produce, rpc, wait_until
 from harness.admin import APIError
 from harness.durable import api_of, cache_of, set_durable, start_open
 from harness.kafka import consume, delete_records
-from harness.mirror import Operator, wait_for_log
+from harness.mirror import Operator
 from test_cache_backed import back
 from test_key_memory import MIB, NO_SPACE
 from test_key_memory import fill as fill_memory
@@ -372,6 +372,10 @@ def test_a_mirror_passes_the_empty_revision(make_cluster, tmp_path, flags):
     def has_arrived(key):
         return wait_until(lambda: copy.prefix(key), "the copy", ignore=grpc.RpcError)
 
+    def copied_revision():
+        found = copy.kv.Range(rpc.RangeRequest(key=b"__martlet_mirror/checkpoint"))
+        return found.header.revision if flags else json.loads(found.kvs[0].value)["revision"]
+
     with Operator(tmp_path) as operator:
         mirror = operator.start(*sides(source.endpoints, target.endpoints, "data"), *flags)
         for is_idle in (True, False):
@@ -382,9 +386,11 @@ def test_a_mirror_passes_the_empty_revision(make_cluster, tmp_path, flags):
             wait_until(lambda: not copy.prefix(b"k"), "the deletion", ignore=grpc.RpcError)
             data.etcd.kv.Compact(rpc.CompactionRequest(revision=revision, physical=True))
             if is_idle:
-                wait_for_log(mirror, "the source has compacted")
+                wait_until(lambda passed=revision + 1: copied_revision() == passed, "the empty revision")
         assert data.etcd.put(b"last", b"v").header.revision == revision + 2
         has_arrived(b"last")
+        assert copied_revision() == revision + 2
+        assert "the source has compacted" not in mirror.log
 
 
 @long

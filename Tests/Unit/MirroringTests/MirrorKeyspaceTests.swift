@@ -1,7 +1,10 @@
 import MartletBytes
+import MartletEtcdWire
 import MartletKeyspace
 import MartletKeyspaceModel
+import MartletKeyspaceService
 import MartletModel
+import MartletReplication
 import Testing
 
 @testable import MartletGroups
@@ -64,6 +67,30 @@ struct MirrorKeyspaceTests {
             keyspace = try copy(of: keyspace, forThisCluster: true)
             #expect(keyspace.revision.number == revision, "\(step)")
         }
+    }
+
+    @Test func anEmptyRevisionNeedsItsOwnCommandAndTheCheckpoint() throws {
+        // The expected checkpoint "a", and the empty revision 2.
+        let fixture = ByteSlice([0x32, 5, 0x0a, 1, 0x61, 0x40, 2])
+        func body(_ update: MirrorUpdate) -> ByteSlice {
+            ImportKeyspaceRequest(mirror: update).encoded
+        }
+        let (own, former) = (CommandKind(75), CommandKind.mirrorImport)
+        let steps: [(kind: CommandKind, body: ByteSlice, revision: Int64)] = [
+            (own, body(MirrorUpdate(checkpoint: "a", emptyRevision: 2)), 1),
+            (former, body(MirrorUpdate(checkpoint: "a")), 1), (former, fixture, 1),
+            (own, body(MirrorUpdate(expectedCheckpoint: "b", emptyRevision: 2)), 1),
+            (own, body(MirrorUpdate(expectedCheckpoint: "a", emptyRevision: 3)), 1),
+            (own, fixture, 2), (own, fixture, 2), (former, body(MirrorUpdate(promote: true)), 2),
+            (own, body(MirrorUpdate(expectedCheckpoint: "a", emptyRevision: 3)), 2),
+        ]
+        var keyspace = Keyspace()
+        for (kind, body, revision) in steps {
+            _ = keyspace.apply(try KeyspaceCommand(kind, decoding: body), at: .zero)
+            keyspace = try copy(of: keyspace, forThisCluster: true)
+            #expect(keyspace.revision.number == revision)
+        }
+        #expect(keyspace.compactRevision.number == 2)
     }
 
     @Test func aRevisionFloorAppliesAloneAndOnlyToACopy() throws {

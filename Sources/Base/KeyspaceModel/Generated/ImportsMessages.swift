@@ -45,6 +45,9 @@ public struct MirrorUpdate: Sendable, Equatable {
     /// Raises a copy's revision to at least this, which compacts its history, and promotes a copy that
     /// keeps revisions; it must be the only field.
     public var revisionFloor: Int64
+    /// Adds this revision, which must follow the copy's, without versions, and compacts it, as the source
+    /// has. Only the expected checkpoint may accompany it. Release 0.2.0 ignores it.
+    public var emptyRevision: Int64
 
     public init(
         expectedCheckpoint: ByteSlice = .empty,
@@ -53,7 +56,8 @@ public struct MirrorUpdate: Sendable, Equatable {
         endedLeases: [ImportedLease] = [],
         versions: [ImportedVersion] = [],
         promote: Bool = false,
-        revisionFloor: Int64 = 0
+        revisionFloor: Int64 = 0,
+        emptyRevision: Int64 = 0
     ) {
         self.expectedCheckpoint = expectedCheckpoint
         self.checkpoint = checkpoint
@@ -62,6 +66,7 @@ public struct MirrorUpdate: Sendable, Equatable {
         self.versions = versions
         self.promote = promote
         self.revisionFloor = revisionFloor
+        self.emptyRevision = emptyRevision
     }
 }
 

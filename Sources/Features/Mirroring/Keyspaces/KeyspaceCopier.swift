@@ -328,7 +328,9 @@ struct KeyspaceCopier: Sendable {
         let tasks = await withTaskGroup(of: (error: (any Error)?, writer: KeyspaceWriter?).self) {
             group in
             group.addTask {
-                let error = await failure { try await feed.watch(source) }
+                let error = await failure {
+                    try await feed.watch(source, isEtcd: described.summary == nil)
+                }
                 return (error, nil)
             }
             group.addTask {
@@ -400,12 +402,6 @@ struct KeyspaceCopier: Sendable {
             let known = feed.latest
             let revision = try await source.currentHeader().revision
             guard revision >= known else { throw MirrorError.keyspaceRewound }
-            // A source that is short of room can add a revision without events, and compact it.
-            if revision == known, feed.received == revision - 1,
-                try await source.hasCompacted(revision - 1)
-            {
-                throw RevisionFeed.Compacted()
-            }
             feed.observe(latest: revision)
             monitor.observe(sourceEnd: revision, of: subject)
             if case .copy(let current) = try await usableContent(initial.client) {

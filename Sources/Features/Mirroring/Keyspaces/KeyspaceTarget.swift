@@ -164,6 +164,17 @@ struct KeyspaceTarget {
         try adopt(await client.updateMirror(update))
     }
 
+    /// Returns false unless the copy precedes `number`, and its cluster can add such a revision.
+    mutating func addEmptyRevision(_ number: Int64) async throws -> Bool {
+        let update = MirrorUpdate(expectedCheckpoint: storedCheckpoint, emptyRevision: number)
+        do {
+            try adopt(await client.updateMirror(update))
+        } catch {
+            guard error.isMirrorUpdateUnavailable else { throw error }
+        }
+        return revision == number
+    }
+
     /// Stores or clears the reason why the copy is blocked, unless it is unchanged.
     mutating func record(problem: String?) async throws {
         guard problem != checkpoint.problem else { return }

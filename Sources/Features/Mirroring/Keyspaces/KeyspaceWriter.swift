@@ -130,11 +130,15 @@ struct KeyspaceWriter {
         _ revisions: ArraySlice<SourceRevision>,
         _ checkpoint: KeyspaceCheckpoint
     ) async throws -> Bool {
-        // A revision without events, which the source has compacted, cannot be appended.
-        guard checkpoint.revision - target.checkpoint.revision == Int64(revisions.count) else {
-            throw RevisionFeed.Compacted()
-        }
         let versions = revisions.flatMap(\.versions)
+        // The source may have added a revision without events, which needs a request of its own.
+        let filledCount = Int64(revisions.count { !$0.changes.isEmpty })
+        if checkpoint.revision - target.revision > filledCount {
+            guard revisions.count == 1 else { return false }
+            guard try await target.addEmptyRevision(checkpoint.revision - filledCount) else {
+                throw RevisionFeed.Compacted()
+            }
+        }
         let leases = try await LeaseCopier(source: source).leases(Set(versions.map(\.lease)))
         do {
             try await target.update(MirrorUpdate(leases: leases, versions: versions), checkpoint)

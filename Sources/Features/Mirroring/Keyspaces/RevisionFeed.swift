@@ -15,7 +15,7 @@ final class RevisionFeed: Sendable {
         /// The source's latest known revision.
         var latest: Int64
 
-        /// The last revision whose events have arrived.
+        /// The last revision that has been buffered.
         var received: Int64
     }
 
@@ -40,8 +40,6 @@ final class RevisionFeed: Sendable {
 
     var latest: Int64 { state.withLock { $0.latest } }
 
-    var received: Int64 { state.withLock { $0.received } }
-
     func observe(latest: Int64) { state.withLock { $0.latest = max($0.latest, latest) } }
 
     func wake() { continuation.yield() }
@@ -49,13 +47,20 @@ final class RevisionFeed: Sendable {
     /// Buffers revisions until something fails.
     ///
     /// It does not fail over, because the caller must first verify that another node has the same history.
-    func watch(_ source: any KeyspaceAPI) async throws {
+    func watch(_ source: any KeyspaceAPI, isEtcd: Bool) async throws {
         // From a revision that is known: some etcd releases omit the deletions of the compacted one.
         let request = WatchCreateRequest(key: .zeroKey, rangeEnd: .zeroKey, startRevision: start)
-        var watch = EtcdWatch(request, after: start, idleInterval: .seconds(60))
+        var watch = EtcdWatch(request, after: start, idleInterval: .milliseconds(500))
         while true {
             switch try await watch.next(on: source) {
-            case .created, .idle: continue
+            case .created: continue
+            case .idle:
+                // Only progress notifications reveal a revision without events, which etcd never has.
+                guard !isEtcd else { continue }
+                if watch.revision.isPosition, watch.revision > state.withLock({ $0.received }) {
+                    buffer([SourceRevision(number: watch.revision)])
+                }
+                if latest > watch.revision { watch.requestProgress() }
             case .compacted: throw Compacted()
             case .events(let events): receive(events)
             }
@@ -107,6 +112,10 @@ final class RevisionFeed: Sendable {
                 )
             )
         }
+        buffer(revisions)
+    }
+
+    private func buffer(_ revisions: [SourceRevision]) {
         guard let last = revisions.last else { return }
         state.withLock { state in
             state.revisions += revisions

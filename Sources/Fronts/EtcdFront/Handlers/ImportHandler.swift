@@ -57,7 +57,7 @@ final class ImportHandler: CallHandler {
             message = request.encoded
         }
         let kind = kind(of: request, by: identity, in: keyspace)
-        let login = kind == .mirrorImport ? call.login : .none
+        let login = request.mirror != nil ? call.login : .none
         // A chunk may exceed `--max-request-bytes` by its framing, as it may hold the largest value.
         context.shard.propose(kind, body: message, to: call.group, by: login, for: call.waiter)
         calls.tracer.didPropose(call, to: call.group)
@@ -81,7 +81,9 @@ final class ImportHandler: CallHandler {
         by identity: Identity,
         in keyspace: Keyspace
     ) -> CommandKind {
-        if request.mirror != nil { return .mirrorImport }
+        if let update = request.mirror {
+            return update.emptyRevision == 0 ? .mirrorImport : .mirrorEmptyRevision
+        }
         if identity.has(.replace) { return .replaceKeyspace }
         if case .abort = request.step, request.id != 0 || keyspace.isBeingReplaced {
             return .replaceKeyspace

@@ -100,6 +100,7 @@ extension MirrorUpdate: WireMessage, MergingMessage {
             case 42: try reader.read(&versions)
             case 48: try reader.read(&promote)
             case 56: try reader.read(&revisionFloor)
+            case 64: try reader.read(&emptyRevision)
             default: try reader.skip(tag)
             }
         }
@@ -114,6 +115,7 @@ extension MirrorUpdate: WireMessage, MergingMessage {
         length += WireLength.field(1, versions)
         length += WireLength.field(1, promote)
         length += WireLength.field(1, revisionFloor)
+        length += WireLength.field(1, emptyRevision)
         return length
     }
 
@@ -125,6 +127,7 @@ extension MirrorUpdate: WireMessage, MergingMessage {
         writer.field(42, versions)
         writer.field(48, promote)
         writer.field(56, revisionFloor)
+        writer.field(64, emptyRevision)
     }
 }
 

@@ -960,40 +960,41 @@ extension ProtoFile {
                 \u{1}(\u{b}2\u{18}.martlet.v1.ImportFinishH\u{0}\u{12}(\n\u{5}abort\u{18}\
                 \u{5}\u{20}\u{1}(\u{b}2\u{17}.martlet.v1.ImportAbortH\u{0}\u{12}(\n\u{6}mirr\
                 or\u{18}\u{6}\u{20}\u{1}(\u{b}2\u{18}.martlet.v1.MirrorUpdateB\u{6}\n\u{4}st\
-                ep\"\u{f3}\u{1}\n\u{c}MirrorUpdate\u{12}\u{1b}\n\u{13}expected_checkpoint\
+                ep\"\u{8b}\u{2}\n\u{c}MirrorUpdate\u{12}\u{1b}\n\u{13}expected_checkpoint\
                 \u{18}\u{1}\u{20}\u{1}(\u{c}\u{12}\u{12}\n\ncheckpoint\u{18}\u{2}\u{20}\u{1}\
                 (\u{c}\u{12})\n\u{6}leases\u{18}\u{3}\u{20}\u{3}(\u{b}2\u{19}.martlet.v1.Imp\
                 ortedLease\u{12}/\n\u{c}ended_leases\u{18}\u{4}\u{20}\u{3}(\u{b}2\u{19}.mart\
                 let.v1.ImportedLease\u{12}-\n\u{8}versions\u{18}\u{5}\u{20}\u{3}(\u{b}2\
                 \u{1b}.martlet.v1.ImportedVersion\u{12}\u{f}\n\u{7}promote\u{18}\u{6}\u{20}\
-                \u{1}(\u{8}\u{12}\u{16}\n\u{e}revision_floor\u{18}\u{7}\u{20}\u{1}(\u{3}\"\
-                \u{9c}\u{1}\n\u{16}ImportKeyspaceResponse\u{12}\u{10}\n\u{8}revision\u{18}\
-                \u{1}\u{20}\u{1}(\u{3}\u{12}\u{18}\n\u{10}compact_revision\u{18}\u{2}\u{20}\
-                \u{1}(\u{3}\u{12}\u{11}\n\u{9}key_count\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\
-                \u{13}\n\u{b}lease_count\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{19}\n\u{11}mirr\
-                or_checkpoint\u{18}\u{5}\u{20}\u{1}(\u{c}\u{12}\u{13}\n\u{b}is_promoted\
-                \u{18}\u{6}\u{20}\u{1}(\u{8}\"9\n\u{b}ImportBegin\u{12}\u{10}\n\u{8}revision\
-                \u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{18}\n\u{10}compact_revision\u{18}\u{2}\
-                \u{20}\u{1}(\u{3}\"\u{a3}\u{1}\n\u{b}ImportChunk\u{12}\u{10}\n\u{8}sequence\
-                \u{18}\u{1}\u{20}\u{1}(\u{4}\u{12})\n\u{6}leases\u{18}\u{2}\u{20}\u{3}(\u{b}\
-                2\u{19}.martlet.v1.ImportedLease\u{12}(\n\u{6}access\u{18}\u{3}\u{20}\u{3}(\
-                \u{b}2\u{18}.martlet.v1.AccessRecord\u{12}-\n\u{8}versions\u{18}\u{4}\u{20}\
-                \u{3}(\u{b}2\u{1b}.martlet.v1.ImportedVersion\":\n\u{c}ImportFinish\u{12}\
-                \u{13}\n\u{b}chunk_count\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{15}\n\u{d}revis\
-                ion_bump\u{18}\u{2}\u{20}\u{1}(\u{3}\"\u{d}\n\u{b}ImportAbort\"(\n\u{d}Impor\
-                tedLease\u{12}\n\n\u{2}id\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{b}\n\u{3}ttl\
-                \u{18}\u{2}\u{20}\u{1}(\u{3}\"\u{9b}\u{1}\n\u{f}ImportedVersion\u{12}\u{10}\
-                \n\u{8}revision\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{b}\n\u{3}sub\u{18}\u{2}\
-                \u{20}\u{1}(\u{3}\u{12}\u{b}\n\u{3}key\u{18}\u{3}\u{20}\u{1}(\u{c}\u{12}\
-                \u{14}\n\u{c}is_tombstone\u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{d}\n\u{5}value\
-                \u{18}\u{5}\u{20}\u{1}(\u{c}\u{12}\u{17}\n\u{f}create_revision\u{18}\u{6}\
-                \u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}version\u{18}\u{7}\u{20}\u{1}(\u{3}\u{12}\
-                \u{d}\n\u{5}lease\u{18}\u{8}\u{20}\u{1}(\u{3}\"h\n\u{e}StoredEtcdUser\u{12}\
-                \u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{10}\n\u{8}password\
-                \u{18}\u{2}\u{20}\u{1}(\u{c}\u{12}\u{d}\n\u{5}roles\u{18}\u{3}\u{20}\u{3}(\
-                \u{9}\u{12}'\n\u{7}options\u{18}\u{4}\u{20}\u{1}(\u{b}2\u{16}.authpb.UserAdd\
-                Options2b\n\u{7}Imports\u{12}W\n\u{e}ImportKeyspace\u{12}!.martlet.v1.Import\
-                KeyspaceRequest\u{1a}\".martlet.v1.ImportKeyspaceResponseb\u{6}proto3
+                \u{1}(\u{8}\u{12}\u{16}\n\u{e}revision_floor\u{18}\u{7}\u{20}\u{1}(\u{3}\
+                \u{12}\u{16}\n\u{e}empty_revision\u{18}\u{8}\u{20}\u{1}(\u{3}\"\u{9c}\u{1}\n\
+                \u{16}ImportKeyspaceResponse\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\u{20}\
+                \u{1}(\u{3}\u{12}\u{18}\n\u{10}compact_revision\u{18}\u{2}\u{20}\u{1}(\u{3}\
+                \u{12}\u{11}\n\u{9}key_count\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{13}\n\u{b}l\
+                ease_count\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{19}\n\u{11}mirror_checkpoint\
+                \u{18}\u{5}\u{20}\u{1}(\u{c}\u{12}\u{13}\n\u{b}is_promoted\u{18}\u{6}\u{20}\
+                \u{1}(\u{8}\"9\n\u{b}ImportBegin\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\u{20}\
+                \u{1}(\u{3}\u{12}\u{18}\n\u{10}compact_revision\u{18}\u{2}\u{20}\u{1}(\u{3}\
+                \"\u{a3}\u{1}\n\u{b}ImportChunk\u{12}\u{10}\n\u{8}sequence\u{18}\u{1}\u{20}\
+                \u{1}(\u{4}\u{12})\n\u{6}leases\u{18}\u{2}\u{20}\u{3}(\u{b}2\u{19}.martlet.v\
+                1.ImportedLease\u{12}(\n\u{6}access\u{18}\u{3}\u{20}\u{3}(\u{b}2\u{18}.martl\
+                et.v1.AccessRecord\u{12}-\n\u{8}versions\u{18}\u{4}\u{20}\u{3}(\u{b}2\u{1b}.\
+                martlet.v1.ImportedVersion\":\n\u{c}ImportFinish\u{12}\u{13}\n\u{b}chunk_cou\
+                nt\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{15}\n\u{d}revision_bump\u{18}\u{2}\
+                \u{20}\u{1}(\u{3}\"\u{d}\n\u{b}ImportAbort\"(\n\u{d}ImportedLease\u{12}\n\n\
+                \u{2}id\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{b}\n\u{3}ttl\u{18}\u{2}\u{20}\
+                \u{1}(\u{3}\"\u{9b}\u{1}\n\u{f}ImportedVersion\u{12}\u{10}\n\u{8}revision\
+                \u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{b}\n\u{3}sub\u{18}\u{2}\u{20}\u{1}(\
+                \u{3}\u{12}\u{b}\n\u{3}key\u{18}\u{3}\u{20}\u{1}(\u{c}\u{12}\u{14}\n\u{c}is_\
+                tombstone\u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{d}\n\u{5}value\u{18}\u{5}\
+                \u{20}\u{1}(\u{c}\u{12}\u{17}\n\u{f}create_revision\u{18}\u{6}\u{20}\u{1}(\
+                \u{3}\u{12}\u{f}\n\u{7}version\u{18}\u{7}\u{20}\u{1}(\u{3}\u{12}\u{d}\n\u{5}\
+                lease\u{18}\u{8}\u{20}\u{1}(\u{3}\"h\n\u{e}StoredEtcdUser\u{12}\u{c}\n\u{4}n\
+                ame\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{10}\n\u{8}password\u{18}\u{2}\u{20}\
+                \u{1}(\u{c}\u{12}\u{d}\n\u{5}roles\u{18}\u{3}\u{20}\u{3}(\u{9}\u{12}'\n\u{7}\
+                options\u{18}\u{4}\u{20}\u{1}(\u{b}2\u{16}.authpb.UserAddOptions2b\n\u{7}Imp\
+                orts\u{12}W\n\u{e}ImportKeyspace\u{12}!.martlet.v1.ImportKeyspaceRequest\
+                \u{1a}\".martlet.v1.ImportKeyspaceResponseb\u{6}proto3
                 """
         ),
         ProtoFile(
