@@ -393,7 +393,7 @@ modules[.engine] = [
         name: "Encryption",
         uses: ["Bytes", "Environment", "Journal"],
         products: [.crypto],
-        tests: Tests(uses: ["Simulation"])
+        tests: Tests(uses: ["Simulation", "TestSupport"])
     ),
     Module(
         name: "Groups",

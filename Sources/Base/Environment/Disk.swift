@@ -139,6 +139,26 @@ public protocol Disk: AnyObject {
 
     /// No error if there is something in it, or if it does not exist.
     func deleteDirectoryIfEmpty(_ path: String) throws(DiskError)
+
+    /// Whether a read fetches whole frames, so that only blocks that were written as such are read alone.
+    var storesFrames: Bool { get }
+
+    /// As `write`, for slices whose bytes begin with blocks of these lengths.
+    func writeBlocks(
+        _ file: FileID,
+        at offset: Int,
+        _ slices: [ByteSlice],
+        lengths: [Int]
+    ) throws(DiskError)
+
+    /// As `read`, for adjacent blocks; `blocksBefore` counts the file's blocks that begin before an offset.
+    ///
+    /// A wrong count, or a file that was not written as these blocks, only makes it slower.
+    func readBlocks(
+        _ file: FileID,
+        in range: Range<Int>,
+        blocksBefore: (Int) -> Int
+    ) throws(DiskError) -> [UInt8]
 }
 
 extension Disk {
@@ -152,6 +172,25 @@ extension Disk {
     /// Where nothing is cached, the two are the same.
     public func append(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
         try write(file, at: offset, slices)
+    }
+
+    public var storesFrames: Bool { false }
+
+    public func writeBlocks(
+        _ file: FileID,
+        at offset: Int,
+        _ slices: [ByteSlice],
+        lengths: [Int]
+    ) throws(DiskError) {
+        try write(file, at: offset, slices)
+    }
+
+    public func readBlocks(
+        _ file: FileID,
+        in range: Range<Int>,
+        blocksBefore: (Int) -> Int
+    ) throws(DiskError) -> [UInt8] {
+        try read(file, at: range.lowerBound, count: range.count)
     }
 
     public func uncache(_ file: FileID, byteCount: Int) {}

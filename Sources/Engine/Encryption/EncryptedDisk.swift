@@ -70,6 +70,29 @@ public final class EncryptedDisk<Base: Disk>: Disk {
         try encrypted.write(at: offset, slices)
     }
 
+    public var storesFrames: Bool { cipher != nil }
+
+    public func writeBlocks(
+        _ file: FileID,
+        at offset: Int,
+        _ slices: [ByteSlice],
+        lengths: [Int]
+    ) throws(DiskError) {
+        guard let encrypted = files[file] else { return try base.write(file, at: offset, slices) }
+        try encrypted.write(at: offset, slices, blockLengths: lengths)
+    }
+
+    public func readBlocks(
+        _ file: FileID,
+        in range: Range<Int>,
+        blocksBefore: (Int) -> Int
+    ) throws(DiskError) -> [UInt8] {
+        if let bytes = try files[file]?.readBlocks(in: range, blocksBefore: blocksBefore) {
+            return bytes
+        }
+        return try read(file, at: range.lowerBound, count: range.count)
+    }
+
     public func truncate(_ file: FileID, to size: Int) throws(DiskError) {
         guard let encrypted = files[file] else { return try base.truncate(file, to: size) }
         try encrypted.write(at: size, [])

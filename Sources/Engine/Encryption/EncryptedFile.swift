@@ -57,15 +57,66 @@ final class EncryptedFile<Base: Disk> {
         return bytes
     }
 
-    /// Truncates the file to `offset` and appends `slices`.
-    func write(at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
+    /// Reads only the frames of some blocks; nil unless each block up to them began a frame, and they are intact.
+    func readBlocks(
+        in range: Range<Int>,
+        blocksBefore: (Int) -> Int
+    ) throws(DiskError) -> [UInt8]? {
+        guard var position = try position(ofBlockAt: range.lowerBound, blocksBefore) else {
+            return nil
+        }
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(range.count)
+        while bytes.count < range.count {
+            let rest = (range.lowerBound + bytes.count)..<range.upperBound
+            let room = Page.byteCount - position % Page.byteCount
+            let count = min(room, Self.storedBytes(of: rest, blocksBefore))
+            let part = Page(at: position, bytes: try disk.read(id, at: position, count: count))
+            guard !part.frames.isEmpty else { return nil }
+            for frame in part.frames {
+                guard frame.range.lowerBound == range.lowerBound + bytes.count,
+                    let plaintext = try open(frame, in: part)
+                else { return nil }
+                bytes.append(contentsOf: plaintext)
+            }
+            position += room
+        }
+        return bytes.count == range.count ? bytes : nil
+    }
+
+    /// Finds the block's page by the first frame header, and counts the frames from there.
+    private func position(
+        ofBlockAt offset: Int,
+        _ blocksBefore: (Int) -> Int
+    ) throws(DiskError) -> Int? {
+        // The end of each page adds at most one frame's overhead to this.
+        let least = Page.fileHeaderBytes + Self.storedBytes(of: 0..<offset, blocksBefore)
+        for number in (least / Page.byteCount...least / Page.capacity).reversed() {
+            guard let start = try firstOffset(inPage: number), start <= offset else { continue }
+            return max(number * Page.byteCount, Page.fileHeaderBytes)
+                + Self.storedBytes(of: start..<offset, blocksBefore)
+        }
+        return nil
+    }
+
+    /// The size of the frames of `range` within one page, if its start and each block in it begin one.
+    private static func storedBytes(of range: Range<Int>, _ blocksBefore: (Int) -> Int) -> Int {
+        guard !range.isEmpty else { return 0 }
+        let later = blocksBefore(range.upperBound) - blocksBefore(range.lowerBound + 1)
+        return range.count + (1 + max(0, later)) * Page.frameOverheadBytes
+    }
+
+    /// Truncates the file to `offset` and appends `slices`, of which each block gets its own frames.
+    func write(at offset: Int, _ slices: [ByteSlice], blockLengths: [Int] = []) throws(DiskError) {
         var end = try cut(at: offset)
         var stored: [ByteSlice] = []
         let position = end.position
         // The zeros get frames of their own, so that the file can be truncated to `offset` again.
-        let gap = [UInt8](repeating: 0, count: offset - end.offset)
-        seal([ByteSlice(gap)], at: &end, into: &stored)
-        seal(slices, at: &end, into: &stored)
+        var gap = SliceReader([ByteSlice([UInt8](repeating: 0, count: offset - end.offset))])
+        seal(gap.remaining, from: &gap, at: &end, into: &stored)
+        var source = SliceReader(slices)
+        for length in blockLengths { seal(length, from: &source, at: &end, into: &stored) }
+        seal(source.remaining, from: &source, at: &end, into: &stored)
         (self.end, lastPage) = (nil, nil)
         if !stored.isEmpty { try disk.write(id, at: position, stored) }
         self.end = end
@@ -89,9 +140,15 @@ final class EncryptedFile<Base: Disk> {
         return kept
     }
 
-    private func seal(_ slices: [ByteSlice], at end: inout End, into stored: inout [ByteSlice]) {
-        var source = SliceReader(slices)
-        while source.remaining > 0 {
+    private func seal(
+        _ count: Int,
+        from source: inout SliceReader,
+        at end: inout End,
+        into stored: inout [ByteSlice]
+    ) {
+        precondition(count <= source.remaining, "the blocks are longer than their slices")
+        let stop = end.offset + count
+        while end.offset < stop {
             if end.position == 0 {
                 header = Page.magic + cipher.randomBytes(Page.fileHeaderBytes - Page.magic.count)
                 stored.append(ByteSlice(header))
@@ -103,7 +160,9 @@ final class EncryptedFile<Base: Disk> {
                 end.position += room
                 continue
             }
-            let plaintext = source.take(upTo: room - Page.frameOverheadBytes)
+            let plaintext = source.take(
+                upTo: min(stop - end.offset, room - Page.frameOverheadBytes)
+            )
             let range = end.offset..<end.offset + plaintext.count
             let frame = Page.Frame(position: end.position, range: range)
             let bytes = cipher.sealRecord(plaintext, context: context(frame), after: frame.header)
@@ -168,11 +227,7 @@ final class EncryptedFile<Base: Disk> {
         }
         var step = (offset - start) / Page.capacity
         while step > 0 {
-            let position = (number + step) * Page.byteCount
-            let bytes = try disk.read(id, at: position, count: Page.frameHeaderBytes)
-            if let found = Page.range(inHeader: ByteSlice(bytes))?.lowerBound,
-                found > start, found <= offset
-            {
+            if let found = try firstOffset(inPage: number + step), found > start, found <= offset {
                 (number, start) = (number + step, found)
                 step = (offset - start) / Page.capacity
             } else {
@@ -182,10 +237,17 @@ final class EncryptedFile<Base: Disk> {
         return number
     }
 
+    /// What the page's first frame header claims; nil if there is none.
+    private func firstOffset(inPage number: Int) throws(DiskError) -> Int? {
+        guard number > 0 else { return 0 }
+        let bytes = try disk.read(id, at: number * Page.byteCount, count: Page.frameHeaderBytes)
+        return Page.range(inHeader: ByteSlice(bytes))?.lowerBound
+    }
+
     private func page(_ number: Int) throws(DiskError) -> Page {
         if let lastPage, lastPage.number == number { return lastPage }
         let bytes = try disk.read(id, at: number * Page.byteCount, count: Page.byteCount)
-        let page = Page(number: number, bytes: bytes)
+        let page = Page(at: number * Page.byteCount, bytes: bytes)
         lastPage = page
         return page
     }

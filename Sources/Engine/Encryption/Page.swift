@@ -1,6 +1,6 @@
 internal import MartletBytes
 
-/// One page of an encrypted file, split into frames that are not authenticated yet.
+/// One page of an encrypted file or a part of one, split into frames that are not authenticated yet.
 ///
 ///     file    header · frames of page 0 · frames of page 1 · ...
 ///     header  MRTLENC1 · random file ID: 16 bytes
@@ -42,17 +42,17 @@ struct Page {
         }
     }
 
-    let number: Int
+    private let start: Int
     private let bytes: ByteSlice
 
     /// The frames before the first invalid or incomplete one.
     private(set) var frames: [Frame] = []
 
-    init(number: Int, bytes: [UInt8]) {
-        self.number = number
-        self.bytes = ByteSlice(bytes)
-        let (start, page) = (number * Self.byteCount, ByteSlice(bytes))
-        var next = number == 0 ? Self.fileHeaderBytes : 0
+    /// `start` is the position of `bytes`: that of a page or of a frame.
+    init(at start: Int, bytes: [UInt8]) {
+        let page = ByteSlice(bytes)
+        (self.start, self.bytes) = (start, page)
+        var next = start == 0 ? Self.fileHeaderBytes : 0
         while next < page.count, let range = Self.range(inHeader: page[next..<page.count]) {
             let frame = Frame(position: start + next, range: range)
             next = frame.endPosition - start
@@ -60,13 +60,14 @@ struct Page {
         }
     }
 
+    var number: Int { start / Self.byteCount }
+
     /// Whether the file extends to the page's end, so that no frame can be added to it.
     var isFull: Bool { bytes.count == Self.byteCount }
     var isEmpty: Bool { bytes.isEmpty }
 
     func record(of frame: Frame) -> ByteSlice {
-        let start = number * Self.byteCount
-        return bytes[(frame.position - start + Self.frameHeaderBytes)..<(frame.endPosition - start)]
+        bytes[(frame.position - start + Self.frameHeaderBytes)..<(frame.endPosition - start)]
     }
 
     /// Returns nil if `bytes` do not begin with a plausible frame header.

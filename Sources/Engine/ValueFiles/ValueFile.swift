@@ -46,6 +46,12 @@ public final class ValueFile: Sendable {
         return index < values.count ? values[index] : directory.indexBlocks[index - values.count]
     }
 
+    /// The number of blocks that begin before `offset`.
+    func blockCount(before offset: Int) -> Int {
+        directory.valueBlocks.countOfPrefix { $0.offset < offset }
+            + directory.indexBlocks.countOfPrefix { $0.offset < offset }
+    }
+
     /// The block at `index`, and as many of the next ones as fit in `bytesMax` with it.
     func blocks(from index: Int, bytesMax: Int) -> [BlockLocation] {
         var blocks = [block(at: index)]
@@ -72,11 +78,15 @@ extension ValueFile: Equatable {
 extension Array {
     /// Finds the last match by binary search; all matches must precede all other elements.
     func lastOfPrefix(where matches: (Element) -> Bool) -> Element? {
+        prefix(countOfPrefix(where: matches)).last
+    }
+
+    fileprivate func countOfPrefix(where matches: (Element) -> Bool) -> Int {
         var (low, high) = (0, count)
         while low < high {
             let middle = (low + high) / 2
             if matches(self[middle]) { low = middle + 1 } else { high = middle }
         }
-        return low > 0 ? self[low - 1] : nil
+        return low
     }
 }

@@ -4,9 +4,6 @@ public struct ValueFileSettings: Sendable, Equatable {
     public var blockBytes = Limits.blockBytes
     public var fileBytes = Limits.fileBytes
 
-    /// Whether blocks of values end earlier, so that a value can be read without its neighbours.
-    public var splitsBlocks = true
-
     /// The newest versions stay in the snapshot until they reach this size.
     public var flushBytesMin = Limits.flushBytesMin
 

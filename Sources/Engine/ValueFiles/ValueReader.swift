@@ -141,7 +141,7 @@ public final class ValueReader<Storage: Disk> {
         _ file: ValueFile,
         of group: GroupID
     ) throws(StorageError) -> ValueFileInput<Storage> {
-        try ValueFileInput(path(of: file, group), on: disk)
+        try ValueFileInput(path(of: file, group), on: disk, as: file)
     }
 
     private func path(of file: ValueFile, _ group: GroupID) -> String {

@@ -6,6 +6,7 @@ import pytest
 
 from harness import rpc, wait_until
 from harness.values import VALUE_BYTES, assert_stored, key, process_figure, write
+from test_encryption import new_key
 
 MIB = 1 << 20
 
@@ -14,8 +15,10 @@ def cached(node):
     return node.metric("martlet_value_cache_bytes")
 
 
-def test_a_cold_range_reads_its_values_about_once(make_cluster):
-    cluster = make_cluster(1, flags=["--memory", "128MiB", "--value-cache-bytes", "256KiB"])
+@pytest.mark.parametrize("is_encrypted", [False, True], ids=["plain", "encrypted"])
+def test_a_cold_range_reads_its_values_about_once(make_cluster, tmp_path, is_encrypted):
+    flags = ["--encryption-key-file", new_key(tmp_path / "key")] if is_encrypted else []
+    cluster = make_cluster(1, flags=["--memory", "128MiB", "--value-cache-bytes", "256KiB", *flags])
     node, numbers = cluster.nodes[0], range(1_000)
     write(cluster.etcd(), random.Random(1).sample(numbers, len(numbers)))
     wait_until(lambda: cached(node) <= 256 << 10, "the eviction")

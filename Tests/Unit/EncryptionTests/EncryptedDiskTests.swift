@@ -74,7 +74,7 @@ struct EncryptedDiskTests {
     private func noteRecords(in stored: [UInt8], _ tags: inout [[UInt8]: [UInt8]]) {
         for start in stride(from: 0, to: stored.count, by: Page.byteCount) {
             let bytes = Array(stored[start...].prefix(Page.byteCount))
-            let page = Page(number: start / Page.byteCount, bytes: bytes)
+            let page = Page(at: start, bytes: bytes)
             for record in page.frames.map(page.record).map(\.array) {
                 let tag = Array(record.suffix(16))
                 #expect(
@@ -95,6 +95,26 @@ struct EncryptedDiskTests {
         #expect(try rig.disk.size(of: file) == model.count)
         try rig.disk.truncate(file, to: first)
         #expect(try rig.disk.size(of: file) == first)
+    }
+
+    @Test(arguments: -2...Page.frameOverheadBytes + 2)
+    func blocksAreFoundWhereverAPageEnds(room: Int) throws {
+        let rig = Rig(seed: 1)
+        let lengths = [Page.capacity - Page.fileHeaderBytes - room, 1, 100, 140_000, 7]
+        let ends = lengths.indices.map { lengths[...$0].reduce(0, +) }
+        let (starts, model) = ([0] + ends.dropLast(), rig.payload(ends[ends.count - 1]))
+        let id = try rig.disk.open("f", .create)
+        try rig.disk.writeBlocks(id, at: 0, [ByteSlice(model)], lengths: lengths)
+        #expect(try content(rig) == model)
+        let file = EncryptedFile(id, at: "f", on: rig.raw, cipher: rig.cipher)
+        for start in starts {
+            for range in ends.filter({ $0 > start }).map({ start..<$0 }) {
+                let read = try file.readBlocks(in: range) { end in starts.count { $0 < end } }
+                #expect(read == Array(model[range]))
+                let miscounted = try rig.disk.readBlocks(id, in: range) { _ in 0 }
+                #expect(miscounted == read)
+            }
+        }
     }
 
     @Test func smallWritesAreFoundAcrossManyPages() throws {

@@ -193,6 +193,27 @@ public final class SplicedDisk<Base: Disk>: SplicingDisk {
         _ = try segment.write(at: offset, slices, origins: [:])
     }
 
+    public var storesFrames: Bool { base.storesFrames }
+
+    public func writeBlocks(
+        _ file: FileID,
+        at offset: Int,
+        _ slices: [ByteSlice],
+        lengths: [Int]
+    ) throws(DiskError) {
+        precondition(segments[file] == nil, "a segment has no blocks")
+        try base.writeBlocks(file, at: offset, slices, lengths: lengths)
+    }
+
+    public func readBlocks(
+        _ file: FileID,
+        in range: Range<Int>,
+        blocksBefore: (Int) -> Int
+    ) throws(DiskError) -> [UInt8] {
+        precondition(segments[file] == nil, "a segment has no blocks")
+        return try base.readBlocks(file, in: range, blocksBefore: blocksBefore)
+    }
+
     public func truncate(_ file: FileID, to size: Int) throws(DiskError) {
         guard let segment = segments[file] else { return try base.truncate(file, to: size) }
         try segment.truncate(to: size)

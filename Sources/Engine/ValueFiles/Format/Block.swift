@@ -36,27 +36,22 @@ struct BlockBuilder {
 }
 
 extension BlockBuilder {
-    /// Encodes values as one block or, if `splits`, as blocks that each store less than two average values.
+    /// Encodes values as blocks that each store less than two average values.
     ///
     /// Reading every value on its own then reads at most twice their size. The better values compress
     /// together, the more of them share a block.
-    static func blocks(
-        of run: ArraySlice<Block.Value>,
-        splits: Bool,
-        compresses: Bool = true
-    ) -> [Sealed] {
+    static func blocks(of run: ArraySlice<Block.Value>, compresses: Bool = true) -> [Sealed] {
         var builder = BlockBuilder()
         for value in run { builder.add(at: value.position) { $0.lengthPrefixed(value.bytes) } }
         let contentBytes = builder.byteCount
         guard let block = builder.seal(compresses: compresses) else { return [] }
         let storedBytes = block.stored.reduce(0) { $0 + $1.count }
         let parts = min(run.count, storedBytes * run.count / contentBytes)
-        guard splits, parts > 1 else { return [block] }
+        guard parts > 1 else { return [block] }
         let step = (run.count + parts - 1) / parts
         return stride(from: run.startIndex, to: run.endIndex, by: step).flatMap { start in
             blocks(
                 of: run[start..<min(start + step, run.endIndex)],
-                splits: true,
                 compresses: storedBytes < contentBytes
             )
         }

@@ -19,11 +19,14 @@ struct ValueFileInput<Storage: Disk>: ~Copyable {
     private let disk: Storage
     private let path: String
     private let id: FileID
+    private let file: ValueFile?
 
-    init(_ path: String, on disk: Storage) throws(StorageError) {
+    /// With the `file` that is at `path`, an encrypted disk finds a block without reading its whole page.
+    init(_ path: String, on disk: Storage, as file: ValueFile? = nil) throws(StorageError) {
         id = try Self.open(path, on: disk)
         self.disk = disk
         self.path = path
+        self.file = file
     }
 
     deinit { disk.close(id) }
@@ -84,9 +87,11 @@ struct ValueFileInput<Storage: Disk>: ~Copyable {
         from first: BlockLocation,
         through last: BlockLocation
     ) throws(StorageError) -> BlockRun {
-        let count = last.end - first.offset
-        let bytes: ByteSlice = try read(at: first.offset, count: count) { $0 }
-        return BlockRun(offset: first.offset, bytes: bytes)
+        BlockRun(offset: first.offset, bytes: try bytes(in: first.offset..<last.end))
+    }
+
+    func bytes(in range: Range<Int>) throws(StorageError) -> ByteSlice {
+        try read(at: range.lowerBound, count: range.count) { $0 }
     }
 
     private func read<Value>(
@@ -95,8 +100,12 @@ struct ValueFileInput<Storage: Disk>: ~Copyable {
         checksum: UInt32? = nil,
         _ decode: (ByteSlice) throws(DecodeError) -> Value
     ) throws(StorageError) -> Value {
-        let bytes = try disk.attempt { [id] (disk) throws(DiskError) in
-            ByteSlice(try disk.read(id, at: offset, count: count))
+        let bytes = try disk.attempt { [id, file] (disk) throws(DiskError) in
+            guard let file else { return ByteSlice(try disk.read(id, at: offset, count: count)) }
+            let range = offset..<offset + count
+            return ByteSlice(
+                try disk.readBlocks(id, in: range, blocksBefore: file.blockCount(before:))
+            )
         }
         guard bytes.count == count else {
             throw .damaged(path: path, offset: offset, reason: "the file is truncated")

@@ -22,10 +22,11 @@ public final class ValueFileOutput<Storage: Disk> {
         }
     }
 
-    public func append(_ slices: [ByteSlice]) throws(StorageError) {
+    /// On an encrypted disk each block gets its own frames, so it is read, and damaged, without the others.
+    public func append(_ slices: [ByteSlice], blockLengths: [Int] = []) throws(StorageError) {
         guard let id else { preconditionFailure("the value file is closed") }
         try disk.attempt { (disk) throws(DiskError) in
-            try disk.write(id, at: byteCount, slices)
+            try disk.writeBlocks(id, at: byteCount, slices, lengths: blockLengths)
             byteCount += slices.reduce(0) { $0 + $1.count }
             guard byteCount - syncedBytes >= Limits.bytesBetweenSyncs else { return }
             try disk.sync(id)

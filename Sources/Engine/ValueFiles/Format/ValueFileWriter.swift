@@ -68,15 +68,13 @@ struct ValueFileWriter<Storage: Disk> {
 
     private mutating func sealBlocks(ofAtLeast byteCount: Int) throws(StorageError) {
         if valueBytes >= byteCount, !values.isEmpty {
-            let blocks = BlockBuilder.blocks(of: values[...], splits: settings.splitsBlocks)
-            directory.valueBlocks += try write(blocks)
+            directory.valueBlocks += try write(BlockBuilder.blocks(of: values[...]))
             values.removeAll(keepingCapacity: true)
             valueBytes = 0
         }
         if index.byteCount >= byteCount, let block = index.seal() { sealedIndex.append(block) }
     }
 
-    /// Each write has its own frames on an encrypted disk, which confines damage.
     private func write(_ blocks: [BlockBuilder.Sealed]) throws(StorageError) -> [BlockLocation] {
         var (slices, locations) = ([ByteSlice](), [BlockLocation]())
         var offset = output.byteCount
@@ -99,7 +97,7 @@ struct ValueFileWriter<Storage: Disk> {
             for slice in slices { joined.slice(slice) }
             slices = [joined.slice]
         }
-        try output.append(slices)
+        try output.append(slices, blockLengths: locations.map { Int($0.byteCount) })
         return locations
     }
 }

@@ -98,7 +98,7 @@ public final class ValueIntake<Storage: Disk> {
         try output.append([bytes])
         guard output.byteCount == entry.byteCount else { return }
         try output.finish()
-        let file = try store.open(output.number, of: group, checksum: entry.checksum)
+        let file = try framed(store.open(output.number, of: group, checksum: entry.checksum))
         try reader.verify(file, group: group)
         usable.append(file)
         progress.verified.append(file)
@@ -119,6 +119,44 @@ public final class ValueIntake<Storage: Disk> {
     /// Deletes the unfinished file, and keeps the others.
     public func abandon() {
         if case .copying(let output) = exchange(&stage, with: .finished) { output.abandon() }
+    }
+
+    /// Replaces a received file with a copy that has a frame for each block, if the disk needs that and has room.
+    ///
+    /// Only the end of a file tells where its blocks are.
+    private func framed(_ file: ValueFile) throws(StorageError) -> ValueFile {
+        guard store.disk.storesFrames else { return file }
+        let number: UInt64
+        do throws(StorageError) {
+            number = try copy(file)
+        } catch .full {
+            return file
+        }
+        try store.delete([file.number], of: group)
+        return try store.open(number, of: group, checksum: file.checksum)
+    }
+
+    private func copy(_ file: ValueFile) throws(StorageError) -> UInt64 {
+        let input = try ValueFileInput(
+            store.folder(of: group).path(of: file.number),
+            on: store.disk
+        )
+        let output = try store.create(in: group)
+        do throws(StorageError) {
+            var next = 0
+            while next < file.blockCount {
+                let blocks = file.blocks(from: next, bytesMax: Limits.blockBytes)
+                let bytes = try input.bytes(in: output.byteCount..<blocks[blocks.count - 1].end)
+                try output.append([bytes], blockLengths: blocks.map { Int($0.byteCount) })
+                next += blocks.count
+            }
+            try output.append([try input.bytes(in: output.byteCount..<file.byteCount)])
+            try output.finish()
+        } catch {
+            output.abandon()
+            throw error
+        }
+        return output.number
     }
 
     private func advance() throws(StorageError) {

@@ -206,9 +206,7 @@ struct RecoveredStorage: Sendable {
         segments.segmentBytes = plan.layout.segmentBytes
         segments.compactionPool = plan.configuration.pools.requests
         segments.filesOpenMax = Descriptors.budget.withShards(plan.shardCount).openSegments
-        var valueFiles = plan.configuration.memory.valueFileSettings
-        // An encrypted file is read in whole pages, however small its blocks are.
-        valueFiles.splitsBlocks = plan.cipher == nil
+        let valueFiles = plan.configuration.memory.valueFileSettings
         thread = SnapshotThread(store, segments: segments, valueFiles: valueFiles)
         return (
             try Recovery.snapshots(of: seeds, in: store, hasPeers: plan.stored.hasPeers), folders

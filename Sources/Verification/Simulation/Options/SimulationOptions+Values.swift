@@ -57,7 +57,6 @@ extension SimulationOptions {
         shard.scrubBytesPerSecond = max(shard.scrubBytesPerSecond, 100_000)
         shard.values.writtenBytesMax = random.pick([.max, shard.values.cacheBytes / 4])
         shard.values.supersededTicks = random.pick([1, 20])
-        valueFiles.splitsBlocks = random.pick([true, true, false])
     }
 
     /// Fails value reads for longer than a watch retries them.
