@@ -5,7 +5,7 @@ struct KeyRange: Sendable {
     let lower: ByteSlice
     let upper: Upper
 
-    enum Upper: Sendable {
+    enum Upper: Sendable, Hashable {
         /// Only the lower key itself.
         case single
 
@@ -27,6 +27,8 @@ struct KeyRange: Sendable {
             upper = .below(rangeEnd)
         }
     }
+
+    init(_ range: WatchRange) { (lower, upper) = (range.lower, range.upper) }
 }
 
 extension OrderedTree where Key == ByteSlice {

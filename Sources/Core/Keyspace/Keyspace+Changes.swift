@@ -42,6 +42,30 @@ extension Keyspace {
         return changes
     }
 
+    /// Returns a range's changes by following its keys' versions, which skips those of all other keys.
+    ///
+    /// Each key and version takes one of `steps`; the result is nil if they run out.
+    func watchChanges(
+        in range: KeyRange,
+        during revisions: ClosedRange<Revision>,
+        steps: inout Int
+    ) -> [WatchChange]? {
+        precondition(revisions.lowerBound >= compactRevision, "the revisions are compacted")
+        guard history.newest.liveCount(in: range) < steps else { return nil }
+        var versions: [KeyVersion] = []
+        history.newest.visit(range) { newest in
+            steps -= 1
+            var next = history.version(newest, at: revisions.upperBound)
+            while let version = next, revisions.contains(version.position.revision), steps > 0 {
+                steps -= 1
+                if history.keeps(version, compactedAt: compactRevision) { versions.append(version) }
+                next = history.predecessor(of: version)
+            }
+            return steps > 0
+        }
+        return steps > 0 ? WatchChange.all(of: versions) : nil
+    }
+
     /// Returns an event's `prev_kv`; as in etcd, nil for a creation, even after a deletion in the
     /// same transaction.
     func version(before event: WatchEvent) -> KeyVersion? {

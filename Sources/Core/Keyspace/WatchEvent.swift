@@ -47,4 +47,16 @@ struct WatchEvent: Sendable {
 struct WatchChange: Sendable {
     let revision: Revision
     var events: [WatchEvent]
+
+    /// Orders versions by position, and groups them by revision.
+    static func all(of versions: some Sequence<KeyVersion>) -> [WatchChange] {
+        var changes: [WatchChange] = []
+        for version in versions.sorted(by: { $0.position < $1.position }) {
+            if changes.last?.revision != version.position.revision {
+                changes.append(WatchChange(revision: version.position.revision, events: []))
+            }
+            changes[changes.count - 1].events.append(WatchEvent(version: version))
+        }
+        return changes
+    }
 }

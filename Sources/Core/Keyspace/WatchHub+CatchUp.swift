@@ -4,8 +4,9 @@ internal import MartletModel
 
 /// Serves lagging watches round-robin.
 ///
-/// The head of the queue selects the history to read, and following watches that need the same part
-/// share it. The head then requeues, so it delays others by at most one pass.
+/// A watch of few keys follows their versions. Otherwise the head of the queue selects a part of the log,
+/// and following watches that need the same part share it. They all requeue, so they stay together and
+/// delay others by at most one pass.
 extension WatchHub {
     mutating func lag(_ number: Int, from next: Revision) {
         guard let stream = watches.elements[number]?.stream else { return }
@@ -58,8 +59,15 @@ extension WatchHub {
             if isServable(stream) {
                 serve(ticket, from: next, in: keyspace, &budget, into: &deliveries)
             }
-            if self.next(of: ticket) != nil { enqueue(ticket, of: stream) }
+            requeue(ticket)
         }
+    }
+
+    private mutating func requeue(_ ticket: WatchTicket) {
+        guard next(of: ticket) != nil, let stream = watches.elements[ticket.watch]?.stream else {
+            return
+        }
+        enqueue(ticket, of: stream)
     }
 
     /// Whether the stream is writable, and its share of this collect is not used up.
@@ -85,6 +93,11 @@ extension WatchHub {
         {
             return advance(ticket, through: pass, in: copy, &budget, into: &deliveries)
         }
+        if let range = watches.elements[ticket.watch]?.audience.range,
+            let pass = search(range, from: next, in: keyspace, &budget)
+        {
+            return advance(ticket, through: pass, in: keyspace, &budget, into: &deliveries)
+        }
         let limit = pace.eventsPerPassMax
         guard let changes = try? keyspace.watchChanges(from: next, through: position, limit: limit)
         else { return cancel(ticket, compactedAt: keyspace.compactRevision, into: &deliveries) }
@@ -94,13 +107,69 @@ extension WatchHub {
             bytesMax: pace.bytesPerDeliveryMax
         )
         advance(ticket, through: pass, in: keyspace, &budget, into: &deliveries)
-        for rider in Array(queue.prefix(pace.ridersPerPassMax)) {
-            guard !budget.isSpent else { return }
-            guard let needed = self.next(of: rider), needed >= next, needed <= pass.end,
-                let stream = watches.elements[rider.watch]?.stream, isServable(stream)
-            else { continue }
-            advance(rider, through: pass, in: keyspace, &budget, into: &deliveries)
+        share(pass, from: next, in: keyspace, &budget, into: &deliveries)
+    }
+
+    /// Returns a pass with only the range's changes, or nil if reading the log gets further for the same work.
+    private func search(
+        _ range: WatchRange,
+        from next: Revision,
+        in keyspace: Keyspace,
+        _ budget: inout WatchBudget
+    ) -> WatchPass? {
+        var span = position.number - next.number
+        while span > pace.eventsPerPassMax, next >= keyspace.compactRevision {
+            var steps = pace.eventsPerPassMax
+            let end = Revision(next.number + span)
+            let found = keyspace.watchChanges(
+                in: KeyRange(range),
+                during: next...end,
+                steps: &steps
+            )
+            budget.comparisons -= pace.eventsPerPassMax - steps
+            if let found {
+                return WatchPass(changes: found, end: end, bytesMax: pace.bytesPerDeliveryMax)
+            }
+            span /= WatchLimits.searchSpanDivisor
         }
+        return nil
+    }
+
+    /// Advances the watches at the front of the queue that need a part of the pass.
+    private mutating func share(
+        _ pass: WatchPass,
+        from start: Revision,
+        in keyspace: Keyspace,
+        _ budget: inout WatchBudget,
+        into deliveries: inout [WatchDelivery]
+    ) {
+        guard !budget.isSpent else { return }
+        let candidates = queue.prefix(pace.ridersPerPassMax).map { ticket in
+            (
+                ticket: ticket,
+                isRider: next(of: ticket).map { $0 >= start && $0 <= pass.end } == true
+            )
+        }
+        queue.removeFirst(candidates.count)
+        let index =
+            candidates.count(where: \.isRider) < WatchPassIndex.watchesMin
+            ? nil : WatchPassIndex(pass)
+        var waiting: [WatchTicket] = []
+        for (ticket, isRider) in candidates {
+            guard isRider, !budget.isSpent, let watch = watches.elements[ticket.watch],
+                isServable(watch.stream)
+            else {
+                waiting.append(ticket)
+                continue
+            }
+            budget.comparisons -= index?.searchComparisons ?? 0
+            let own = index?.pass(for: watch.audience.range) ?? pass
+            advance(ticket, through: own, in: keyspace, &budget, into: &deliveries)
+            requeue(ticket)
+        }
+        queue.prepend(contentsOf: waiting)
+        // Charged last, so that a small budget is not spent on an index that no watch uses.
+        budget.comparisons -= index?.sortComparisons ?? 0
     }
 
     /// Delivers a watch's events from a pass, now or when their values have been loaded.
@@ -189,58 +258,4 @@ struct WatchBudget: Sendable {
     var bytes: Int
 
     var isSpent: Bool { comparisons <= 0 || bytes <= 0 }
-}
-
-/// A span of history that is read once for several watches.
-struct WatchPass: Sendable {
-    let changes: [WatchChange]
-
-    /// The last revision that it covers.
-    let end: Revision
-
-    /// The size at which a delivery ends, after completing the current revision.
-    let bytesMax: Int
-
-    /// One watch's matching events and their cost.
-    struct Found: Sendable {
-        var events: [WatchEvent] = []
-        var bytes = 0
-        var evictedBytes = 0
-        var comparisons = 0
-        var omitsValues = false
-
-        /// The last revision scanned for this watch.
-        var end: Revision
-
-        /// Set if the events are from `PinnedHistory`, whose values the current files may lack.
-        var source: (any ValueSource)?
-
-        var needsLoad: Bool { evictedBytes > 0 && !omitsValues }
-    }
-
-    func events(
-        for audience: WatchAudience.Key,
-        from next: Revision,
-        in keyspace: Keyspace
-    ) -> Found {
-        var found = Found(end: end, source: keyspace.history.source)
-        for change in changes[changes.firstPlace { $0.revision >= next }...] {
-            for event in change.events {
-                found.comparisons += 1
-                guard audience.options.lets(event.type), audience.range.contains(event.version.key)
-                else { continue }
-                var event = event
-                let wantsPrevious = audience.options.contains(.previousValues)
-                event.previous = wantsPrevious ? keyspace.version(before: event) : nil
-                found.events.append(event)
-                found.bytes += event.byteCount
-                found.evictedBytes += event.evictedByteCount
-            }
-            if found.bytes >= bytesMax {
-                found.end = change.revision
-                break
-            }
-        }
-        return found
-    }
 }

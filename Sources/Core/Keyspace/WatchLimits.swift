@@ -10,6 +10,9 @@ enum WatchLimits {
     static let retainedEventsMax = 8_192
     static let retainedBytesMax = 2 << 20
 
+    /// How much fewer revisions a search by key covers after it has found too many changes.
+    static let searchSpanDivisor: Int64 = 16
+
     /// The failed loads that cancel a watch: about half a minute, which leaves time for a repair.
     static let failedLoadsMax = 30
 }

@@ -2,18 +2,7 @@ internal import MartletBytes
 
 struct WatchRange: Sendable, Hashable {
     let lower: ByteSlice
-    let upper: Upper
-
-    enum Upper: Sendable, Hashable {
-        /// Only the lower key itself.
-        case single
-
-        /// An exclusive upper bound.
-        case below(ByteSlice)
-
-        /// No upper bound.
-        case none
-    }
+    let upper: KeyRange.Upper
 
     /// As etcd reads it: an empty key is the smallest, `\0`; an end of `\0` has no bound.
     ///

@@ -101,13 +101,60 @@ import Testing
     @Test func aWatchFarBehindDelaysNobodyLong() {
         var bench = WatchBench()
         for _ in 0..<20_000 { bench.put("a") }
-        bench.watch(WatchCreateRequest(key: "b", startRevision: 2))
+        let busy = WatchCreateRequest(key: "a", rangeEnd: "c", startRevision: 2)
+        bench.watch(busy)
         bench.put("b")
         bench.watch(WatchCreateRequest(key: "b", startRevision: 20_002), on: bench.otherStream)
         let first = bench.collect()
-        #expect(first.map(\.changes) == [["put b@20002"]])
+        #expect(first.map(\.events.count) == [1_000, 1] && first.last?.changes == ["put b@20002"])
         #expect(bench.hub.hasBacklog)
-        #expect(bench.collectAll().map(\.changes) == [["put b@20002"]])
+        #expect(bench.collectAll().flatMap(\.events).count == 19_001)
+    }
+
+    /// Each collect does bounded work, and a scan for each of these watches would take 100 of them.
+    @Test(arguments: [(0, 2), (150, 25)])
+    func resumedWatchesDoNotEachScanTheHistory(quietKeys: Int, collectsMax: Int) {
+        var bench = WatchBench()
+        bench.hub.pace.eventsPerPassMax = 100
+        let prefixes = (0..<200).map { "jobs/\($0 % 20)/" }
+        for prefix in prefixes.prefix(20) where quietKeys > 0 {
+            for first in [0, quietKeys / 2] {
+                bench.putTogether(
+                    (first..<first + quietKeys / 2).map { ByteSlice(prefix + "\($0)") }
+                )
+            }
+        }
+        let start = bench.keyspace.revision.next.number
+        var expected: [String: [String]] = [:]
+        for number in 0..<10_000 {
+            let prefix = number % 101 == 0 ? prefixes[number % 20] : "busy/"
+            bench.put(ByteSlice(prefix + "0"))
+            expected[prefix, default: []].append("put \(prefix)0@\(bench.keyspace.revision.number)")
+        }
+        for prefix in prefixes {
+            let (key, end) = (ByteSlice(prefix), ByteSlice(prefix + "~"))
+            bench.watch(WatchCreateRequest(key: key, rangeEnd: end, startRevision: start))
+        }
+        let responses = (0..<collectsMax).flatMap { _ in bench.collect() }
+        #expect(bench.hub.laggingCount == 0)
+        for (id, prefix) in prefixes.enumerated() {
+            #expect(responses.filter { $0.watchID == id }.flatMap(\.changes) == expected[prefix])
+        }
+    }
+
+    @Test func aKeyWithMoreChangesThanOneSearchFindsGetsThemAll() {
+        var bench = WatchBench()
+        bench.hub.pace.eventsPerPassMax = 8
+        var expected: [String] = []
+        for number in 0..<3_000 {
+            let isOwn = number % 30 == 0
+            let isDeletion = isOwn && number % 90 == 60
+            if isDeletion { bench.delete("a") } else { bench.put(isOwn ? "a" : "b") }
+            if isOwn { expected.append("\(isDeletion ? "delete" : "put") a@\(number + 2)") }
+        }
+        bench.compact(62)
+        bench.watch(WatchCreateRequest(key: "a", startRevision: 62))
+        #expect(bench.collectAll().flatMap(\.changes) == Array(expected.dropFirst(2)))
     }
 
     @Test func aStreamGetsItsShareOfACollectOnly() {
