@@ -99,6 +99,20 @@ extension PlacedCluster {
         #expect(cluster.loads(rates).max() == 4 * hot)
     }
 
+    @Test func exchangesBetweenTopicsAreNotUndone() throws {
+        var cluster = PlacedCluster("---", partitions: 12)
+        cluster.createTopic(1, name: "single")
+        cluster.createTopic(12, name: "idle")
+        cluster.settle()
+        let single = try #require(cluster.image.topic(named: "single")?.partitions.first)
+        let busy = try #require(cluster.image.topic(named: "t1")?.partitions)
+        let rates =
+            busy.map { GroupRate($0.group, written: 0, fetched: hot) }
+            + [GroupRate(single.group, written: 0, fetched: 12 * hot)]
+        #expect(cluster.run(100) { _ in rates }.map(\.reason) == [.leaderLoad, .leaderLoad])
+        #expect(cluster.loads(rates).max() == 15 * hot)
+    }
+
     @Test func keyspacesOnEveryNodeAreSpreadToo() {
         var cluster = PlacedCluster("---")
         for number in 0..<9 { cluster.apply(.keyspaceCreated("k\(number)")) }

@@ -36,6 +36,35 @@ import Testing
         #expect(topics >= 9, "a new node shares the load of all topics")
     }
 
+    @Test(arguments: [
+        ("---", "-", 4, 12), ("---", "--", 10, 30), ("abc", "abc", 7, 12), ("---", "-", 9, 5),
+    ])
+    func everyTopicsLeadersAreSpreadOverNewNodes(old: String, new: String, topics: Int, size: Int) {
+        var cluster = PlacedCluster(old)
+        for _ in 0..<topics { cluster.createTopic(size) }
+        cluster.add(new)
+        cluster.apply(.movesStarted(cluster.plan.moves.map(\.move)))
+        cluster.concludeMoves()
+        #expect(cluster.plan.isEmpty)
+        for topic in cluster.image.topics {
+            let counts = cluster.leaderCounts(topic.partitions)
+            #expect(spread(counts) <= 1, "\(counts)")
+        }
+    }
+
+    @Test func skewedTopicsExchangeLeadersThoughTheTotalsAreEven() {
+        var cluster = PlacedCluster("---")
+        for nodes: [UInt64] in [[1, 2, 3], [2, 3, 1], [3, 1, 2]] {
+            cluster.createTopic(6, name: "t\(nodes[0])", at: Array(repeating: nodes, count: 6))
+            cluster.configure("t\(nodes[0])", "replication.factor", "3")
+        }
+        cluster.settle()
+        #expect(
+            cluster.image.topics.allSatisfy { cluster.leaderCounts($0.partitions) == [2, 2, 2] }
+        )
+        #expect(cluster.copies == 0)
+    }
+
     @Test func aNodeThatIsDownKeepsItsReplicasUntilItIsDead() {
         var cluster = PlacedCluster("-----")
         cluster.createTopic(20)

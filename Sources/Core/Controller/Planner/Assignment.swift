@@ -43,6 +43,9 @@ final class Assignment {
     let topology: Topology
     private(set) var groups: [Group] = []
 
+    /// By topic, its indexes in `groups`; empty unless they are partitions.
+    var topics: [Range<Int>] = []
+
     /// By node, the replicas in `groups`.
     private(set) var holds: [Int]
 

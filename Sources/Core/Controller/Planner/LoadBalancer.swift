@@ -2,9 +2,9 @@ internal import MartletModel
 
 /// Relieves overloaded nodes by exchanging a hot group for a colder one of the same kind.
 ///
-/// Every node keeps its numbers of replicas and leaders, and sizes stay within what `ByteBalancer` accepts,
-/// so no other balancer undoes an exchange. Each node that gains load ends well below where the relieved
-/// one began, so exchanges cannot cycle.
+/// Every node keeps its numbers of replicas and leaders, no topic becomes skewed, and sizes stay within what
+/// `ByteBalancer` accepts, so no other balancer undoes an exchange. Each node that gains load ends well below
+/// where the relieved one began, so exchanges cannot cycle.
 struct LoadBalancer {
     /// The overloaded nodes that one plan examines, and the groups of each kind on them.
     private static let sourcesMax = 16
@@ -27,7 +27,7 @@ struct LoadBalancer {
 
     /// A cycle of transfers that begins with the hot group, and the highest load that it leaves.
     private struct Exchange {
-        let assignment: Assignment
+        let pool: Pool
         let cycle: [Transfer]
         let peak: Int
     }
@@ -35,6 +35,7 @@ struct LoadBalancer {
     /// The groups of one kind.
     private struct Pool {
         let assignment: Assignment
+        let topicLeaders: TopicLeaders
         let rates: [GroupRate]
 
         /// By node, its groups that are not cooling down, coldest first.
@@ -46,6 +47,16 @@ struct LoadBalancer {
 
         func isLeader(_ node: Int, of group: Int) -> Bool {
             assignment.groups[group].nodes[0] == node
+        }
+
+        /// Whether two transfers can be in one cycle without skewing the leaders of a topic.
+        func canCombine(_ first: Transfer, _ second: Transfer) -> Bool {
+            func isTolerated(_ step: Transfer) -> Bool {
+                !isLeader(step.source, of: step.group)
+                    || topicLeaders.tolerates(step.group, from: step.source, to: step.target)
+            }
+            return topicLeaders.areInOneTopic(first.group, second.group)
+                || isTolerated(first) && isTolerated(second)
         }
 
         func load(of group: Int, on node: Int) -> Int {
@@ -112,7 +123,12 @@ struct LoadBalancer {
             where !history.isCoolingDown(rates[index].group) {
                 for node in assignment.groups[index].nodes { held[node].append(index) }
             }
-            return Pool(assignment: assignment, rates: rates, held: held)
+            return Pool(
+                assignment: assignment,
+                topicLeaders: TopicLeaders(assignment),
+                rates: rates,
+                held: held
+            )
         }
         sources = Array(overloaded.prefix(Self.sourcesMax))
         minBytes = BalancerSettings(image).minBytes
@@ -143,23 +159,29 @@ struct LoadBalancer {
     /// In a large cluster two nodes share few groups, so a cold leadership may return through a third.
     private func leaderExchanges(relieving node: Int, in pool: Pool) -> [Exchange] {
         let nodes = topology.nodes.indices
-        let coldest = nodes.map { source in
-            var byTarget = [Transfer?](repeating: nil, count: nodes.count)
-            for transfer in pool.leaderTransfers(from: source).reversed() {
-                byTarget[transfer.target] = transfer
+        let transfers = nodes.map { source in
+            var byTarget = [[Transfer]](repeating: [], count: nodes.count)
+            for transfer in pool.leaderTransfers(from: source) {
+                byTarget[transfer.target].append(transfer)
             }
             return byTarget
+        }
+        func coldest(to target: Int, after cycle: [Transfer]) -> Transfer? {
+            transfers[cycle[cycle.count - 1].target][target].first { next in
+                cycle.allSatisfy { pool.canCombine($0, next) }
+            }
         }
         let relief = reliefMin(of: node, movesLeaders: true)
         let candidates = pool.leaderTransfers(from: node).filter { accepts($0.target, from: node) }
         return candidates.suffix(Self.hotGroupsMax).compactMap { hot in
-            if let cold = coldest[hot.target][node],
+            if let cold = coldest(to: node, after: [hot]),
                 let direct = exchange([hot, cold], in: pool, reliefMin: relief)
             {
                 return direct
             }
             return nodes.compactMap { third -> Exchange? in
-                guard let first = coldest[hot.target][third], let second = coldest[third][node]
+                guard let first = coldest(to: third, after: [hot]),
+                    let second = coldest(to: node, after: [hot, first])
                 else { return nil }
                 return exchange([hot, first, second], in: pool, reliefMin: relief)
             }.min { $0.peak < $1.peak }
@@ -180,6 +202,7 @@ struct LoadBalancer {
                 let cold = returning.first {
                     allowed.contains(bytes.sizes[hot.group] - bytes.sizes[$0.group])
                         && pool.isLeader(target, of: $0.group) == pool.isLeader(node, of: hot.group)
+                        && pool.canCombine(hot, $0)
                 }
                 if let cold, let swap = exchange([hot, cold], in: pool, reliefMin: relief) {
                     swaps.append(swap)
@@ -225,7 +248,7 @@ struct LoadBalancer {
             else { return nil }
             peak = max(peak, loads.totals[node] + gain)
         }
-        return Exchange(assignment: pool.assignment, cycle: cycle, peak: peak)
+        return Exchange(pool: pool, cycle: cycle, peak: peak)
     }
 
     private mutating func applyBest(
@@ -236,11 +259,15 @@ struct LoadBalancer {
             (exchange.peak, loads.totals[exchange.cycle[0].target], exchange.cycle.count)
         }
         guard let best = exchanges.min(by: { rank($0) < rank($1) }) else { return [] }
+        let assignment = best.pool.assignment
         for step in best.cycle {
+            if best.pool.isLeader(step.source, of: step.group) {
+                best.pool.topicLeaders.transfer(step.group, from: step.source, to: step.target)
+            }
             if reason == .leaderLoad {
-                best.assignment.makeLeader(step.target, of: step.group, because: reason)
+                assignment.makeLeader(step.target, of: step.group, because: reason)
             } else {
-                best.assignment.replace(
+                assignment.replace(
                     step.source,
                     with: step.target,
                     in: step.group,
@@ -250,6 +277,6 @@ struct LoadBalancer {
             loads.totals[step.source] -= step.load
             loads.totals[step.target] += step.load
         }
-        return best.assignment.linkedMoves(of: best.cycle.map(\.group), because: reason)
+        return assignment.linkedMoves(of: best.cycle.map(\.group), because: reason)
     }
 }

@@ -87,6 +87,12 @@ public struct PlacementPlanner {
                 assignment.add(group, rule, isEverywhere: true)
             }
         }
+        if kind == .partition {
+            for topic in image.topics {
+                let first = assignment.topics.last?.upperBound ?? 0
+                assignment.topics.append(first..<first + topic.partitions.count)
+            }
+        }
         return assignment
     }
 
