@@ -193,7 +193,7 @@ public struct ACLBinding: Sendable, Hashable {
 
     var slot: Slot { Slot(acl: self) }
 
-    private var resourceKey: (UInt8, ByteSlice, UInt8) { (type.rawValue, name, pattern.rawValue) }
+    var resourceKey: (UInt8, ByteSlice, UInt8) { (type.rawValue, name, pattern.rawValue) }
 
     private var entryKey: (String, String, UInt8, Int) {
         (principal, host, operation.rawValue, isAllowed ? 1 : 0)

@@ -3,7 +3,7 @@ internal import MartletModel
 
 /// What one caller may do in its tenant; it is valid until `Tenancy.version` changes.
 ///
-/// It holds only the rules that name the caller, so a check costs nothing for other users' rules.
+/// It holds the rules that name the caller, in their tenant's order, and a check finds them by binary search.
 public struct Permissions: Sendable {
     private enum Standing: Equatable {
         /// The tenant is suspended or deleted, the credential revoked, or a required login missing.
@@ -100,12 +100,12 @@ public struct Permissions: Sendable {
         case .delegate: return resource.type == .topic && Self.delegated.contains(operation)
         case .service:
             return resource.isSystemKeyspace && [.describe, .read, .write].contains(operation)
-        case .open(let rules): if !rules.contains(where: { $0.covers(resource) }) { return true }
+        case .open(let rules): if !rules.containsRule(covering: resource) { return true }
         // A rule for every keyspace must not bypass the services' own ACLs and validation.
         case .restricted: if resource.isSystemKeyspace, !isTenantAdmin { return false }
         }
         return !denies(operation, resource)
-            && allowRules.contains { $0.operation.implies(operation) && $0.covers(resource) }
+            && allowRules.containsRule(covering: resource) { $0.operation.implies(operation) }
     }
 
     /// Whether the operation is allowed on at least one resource of the type (KIP-679).
@@ -161,8 +161,8 @@ public struct Permissions: Sendable {
         if let stored = resource.storedType {
             return operation != .describe && denyRules.contains { $0.type == stored }
         }
-        return denyRules.contains {
-            ($0.operation == operation || $0.operation == .all) && $0.covers(resource)
+        return denyRules.containsRule(covering: resource) {
+            $0.operation == operation || $0.operation == .all
         }
     }
 }

@@ -34,8 +34,13 @@ public struct TenantRecord: Sendable, Equatable, KeyedRecord {
     /// The only regions that may hold its topics and keyspaces; empty allows all.
     public var regions: [String] = []
 
-    /// Sorted, without duplicates.
-    public var acls: [ACLBinding] = []
+    /// Sorted, without duplicates; the setter orders them by resource, on which access checks rely.
+    public var acls: [ACLBinding] {
+        get { sortedACLs }
+        set { sortedACLs = newValue.sorted { $0.resourceKey < $1.resourceKey } }
+    }
+
+    private var sortedACLs: [ACLBinding] = []
 
     public var access = TenantAccess()
 
@@ -114,8 +119,8 @@ public struct TenantRecord: Sendable, Equatable, KeyedRecord {
     mutating func put(_ acl: ACLBinding) -> ACLBinding? {
         let index = acls.place(of: acl.slot, by: \.slot)
         let replaced =
-            index < acls.count && acls[index].slot == acl.slot ? acls.remove(at: index) : nil
-        acls.insert(acl, at: index)
+            index < acls.count && acls[index].slot == acl.slot ? sortedACLs.remove(at: index) : nil
+        sortedACLs.insert(acl, at: index)
         return replaced
     }
 }
