@@ -625,8 +625,8 @@ modules[.features] = [
         name: "Discovery",
         uses: [
             "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "HTTPFront", "JSON",
-            "KeyspaceModel", "Model", "NodeClient", "Resources", "ServiceModel", "Sessions",
-            "Sockets", "SystemKeyspaces", "Telemetry",
+            "KeyspaceModel", "Model", "NodeClient", "Resilience", "Resources", "ServiceModel",
+            "Sessions", "Sockets", "SystemKeyspaces", "Telemetry",
         ],
         products: [.dequeModule, .httpTypes, .hummingbird, .nioCore, .nioPosix],
         tests: Tests()

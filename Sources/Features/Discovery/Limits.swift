@@ -41,6 +41,9 @@ enum Limits {
     /// How long a query waits for a catalogue to load, so that an offline one cannot use up `queriesMax`.
     static let dnsLoadTime = Duration.seconds(1)
 
+    /// How long answers reuse the addresses of a service's host names before they ask `HostResolver` again.
+    static let resolvedPoolLifetime = Duration.milliseconds(500)
+
     /// The TTL of all records and of negative answers, which caches add to the time that a change takes.
     static let recordTTLSeconds: UInt32 = 1
 

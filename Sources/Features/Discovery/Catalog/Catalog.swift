@@ -56,6 +56,9 @@ public struct CatalogService: Sendable, Equatable {
     /// The highest `modRevision` of `records`.
     private var instanceRevision: Int64 = 0
 
+    /// Replaced whenever an instance changes.
+    private(set) var answers = AnswerCache()
+
     init(name: String) { self.name = name }
 
     /// Identifies the service's state within one keyspace, whichever revision a view was loaded at.
@@ -86,10 +89,13 @@ public struct CatalogService: Sendable, Equatable {
         return Array(byAddress.values)
     }
 
+    /// The records of the endpoints that are not draining.
+    var availableRecords: [InstanceRecord] { endpointRecords.filter { !$0.instance.draining } }
+
     /// The service with IP addresses in place of its host names.
     func resolved(by addresses: [String: [IPAddress]]) -> CatalogService {
         var service = self
-        service.hostNames = [:]
+        (service.hostNames, service.answers) = ([:], AnswerCache())
         for (id, host) in hostNames {
             // Many servers on a host with both families listen on IPv4 only.
             let all = addresses[host] ?? []
@@ -117,6 +123,7 @@ public struct CatalogService: Sendable, Equatable {
         hostNames.release(id)
         records[id] = record
         hostNames[id] = record?.hostName
+        answers = AnswerCache()
         if let record {
             instanceRevision = max(instanceRevision, record.modRevision)
         } else if old?.modRevision == instanceRevision {

@@ -5,6 +5,12 @@ internal import MartletServiceModel
 /// An unpublished service gets the same answer as one that does not exist, and every tenant name
 /// seems to exist, so a query reveals only what was published.
 struct ServiceZone: Sendable {
+    /// The instances of a service that a name stands for.
+    private enum Selection {
+        case available
+        case only([InstanceRecord])
+    }
+
     /// The most answers that are worth preparing for a datagram; an A record takes 16 bytes.
     static let datagramAnswersMax = DNSQuery.datagramBytesMax / 16
 
@@ -47,24 +53,19 @@ struct ServiceZone: Sendable {
         let (name, tenant) = (labels[labels.count - 2], labels[labels.count - 1])
         guard let catalog = await catalog(tenant) else { return DNSResponse(.serverFailure) }
         guard let service = catalog.services[name], service.policy.dns,
-            let records = Self.select(Array(labels.dropLast(2)), of: service, for: question.type)
+            let selection = Self.select(Array(labels.dropLast(2)), of: service, for: question.type)
         else { return negative(.nameError) }
         var response = DNSResponse(.noError)
         if question.type == .srv {
-            response = locations(
-                of: records.prefix(answersMax),
-                question.name,
-                [name, tenant] + domain
-            )
+            let records = Self.instances(selection, of: service, limit: answersMax)
+            response = locations(of: records, question.name, [name, tenant] + domain)
         } else if [.a, .aaaa, .any].contains(question.type) {
-            let names = Set(records.compactMap(\.hostName))
-            if !names.isEmpty { willResolve() }
-            let known = names.isEmpty ? [:] : await hosts.addresses(of: names, tenant: tenant)
-            let found: [IPAddress] = records.flatMap { record in
-                record.address.map { [$0] } ?? known[record.instance.address]?.shuffled() ?? []
+            guard let pool = await addresses(selection, of: service, tenant, willResolve) else {
+                return DNSResponse(.serverFailure)
             }
-            guard !found.isEmpty || names.isEmpty else { return DNSResponse(.serverFailure) }
-            response = addresses(found, question, answersMax)
+            response.answers = pool.draw(question.type, limit: answersMax).map {
+                record(question.name, .address($0))
+            }
         }
         return response.answers.isEmpty ? negative(.noError) : response
     }
@@ -74,44 +75,54 @@ struct ServiceZone: Sendable {
         _ labels: [String],
         of service: CatalogService,
         for type: DNSType
-    ) -> [InstanceRecord]? {
-        // Most clients use the first address, so the order spreads the load.
-        var available: [InstanceRecord] {
-            service.endpointRecords.filter { !$0.instance.draining }.shuffled()
-        }
+    ) -> Selection? {
         switch labels.count {
-        case 0: return available
+        case 0: .available
         // NXDOMAIN would tell resolvers that no name below this one exists (RFC 8020).
-        case 1 where labels[0] == "_tcp": return []
-        case 1: return service.records[labels[0]].map { [$0] }
+        case 1 where labels[0] == "_tcp": .only([])
+        case 1: service.records[labels[0]].map { .only([$0]) }
         case 2 where labels[0].hasPrefix("_") && labels[1] == "_tcp":
-            return type == .srv ? available : []
-        default: return nil
+            type == .srv ? .available : .only([])
+        default: nil
         }
     }
 
-    /// ANY gets a single record set (RFC 8482).
+    /// Up to `limit` of the instances, in random order.
+    private static func instances(
+        _ selection: Selection,
+        of service: CatalogService,
+        limit: Int
+    ) -> [InstanceRecord] {
+        if case .only(let records) = selection { return records }
+        let ids = service.answers.instanceIDs { service.availableRecords.map(\.instance.id) }
+        return ids.prefix(limit).compactMap { service.records[$0] }
+    }
+
+    /// Nil if the instances have only host names, and none has an address.
     private func addresses(
-        _ found: [IPAddress],
-        _ question: DNSQuery.Question,
-        _ answersMax: Int
-    ) -> DNSResponse {
-        let byteCount: Int? =
-            switch question.type {
-            case .a: 4
-            case .aaaa: 16
-            default: found.first?.bytes.count
-            }
-        var seen: Set<[UInt8]> = []
-        let distinct = found.map(\.bytes).filter {
-            $0.count == byteCount && seen.insert($0).inserted
+        _ selection: Selection,
+        of service: CatalogService,
+        _ tenant: String,
+        _ willResolve: () -> Void
+    ) async -> AddressPool? {
+        let records: [InstanceRecord]
+        switch selection {
+        case .only(let selected): records = selected
+        case .available:
+            if let pool = service.answers.addressPool { return pool }
+            records = service.availableRecords
         }
-        let answers = distinct.prefix(answersMax).map { record(question.name, .address($0)) }
-        return DNSResponse(.noError, answers: answers)
+        let names = Set(records.compactMap(\.hostName))
+        if !names.isEmpty { willResolve() }
+        let known = names.isEmpty ? [:] : await hosts.addresses(of: names, tenant: tenant)
+        let pool = AddressPool(records, resolved: known)
+        guard !pool.isEmpty || names.isEmpty else { return nil }
+        if case .available = selection { service.answers.keep(pool, hasHostNames: !names.isEmpty) }
+        return pool
     }
 
     private func locations(
-        of instances: ArraySlice<InstanceRecord>,
+        of instances: [InstanceRecord],
         _ owner: DNSName,
         _ serviceLabels: [String]
     ) -> DNSResponse {
