@@ -88,6 +88,18 @@ def test_the_commands(acme, name):
     assert "there is no share group" in queue(acme, "describe", name, check=False).stderr
 
 
+def test_the_command_takes_large_batches(acme, name):
+    def requests():
+        return sum(node.metric("martlet_kafka_requests_total") for node in acme.cluster.running)
+
+    fill(acme, name, 20_000)
+    before = requests()
+    assert queue(acme, "consume", name, name, "-n", 20_000).stdout.split() == [f"{n}" for n in range(20_000)]
+    # Batches of 100 records would need 400.
+    assert requests() - before < 250
+    assert describe(acme, name)["lag"] == 0
+
+
 def test_a_consumer_group_reads_an_added_partition_from_its_start(acme, name):
     create_topic(acme, name)
     produce(acme, name, [b"before"])

@@ -23,6 +23,12 @@ struct ConsumeQueue: AsyncParsableCommand {
     /// How long the queue must be empty before the command ends.
     private static let idleTimeout = Duration.seconds(1)
 
+    /// The default of `share.partition.max.record.locks`, beyond which a partition delivers no more.
+    private static let batchRecordsMax = 2_000
+
+    /// Batches shrink if one takes longer to print, because other members could work on its records.
+    private static let batchTime = Duration.milliseconds(100)
+
     @Argument(help: "The queue's name.")
     var name: String
 
@@ -63,7 +69,6 @@ struct ConsumeQueue: AsyncParsableCommand {
         let format = try RecordFormat(template: format?.escaped, output: output)
         var configuration = ShareConsumerConfiguration(group: name, topics: Set(topics))
         configuration.recordLimit = count ?? .max
-        configuration.startsSlowly = true
         configuration.idleTimeout = follow ? nil : Self.idleTimeout
         try await Queues.withAdmin(kafka) { _, client in
             for topic in topics { _ = try await client.topics.describe(topic) }
@@ -91,35 +96,43 @@ struct ConsumeQueue: AsyncParsableCommand {
         defer { withExtendedLifetime(trap) {} }
         // Records are released only at the end, or the same one would be printed again and again.
         var released: [ShareDelivery] = []
-        var printed = 0
-        for try await delivery in consumer.deliveries {
-            // After a failure, closing the consumer releases the record.
-            try Output.send(Self.text(of: delivery, as: format))
+        // Batches start at one record, so that an early failure uses up few deliveries.
+        var (remaining, limit) = (count ?? .max, 1)
+        while remaining > 0,
+            case let batch = try await consumer.nextBatch(atMost: min(limit, remaining)),
+            !batch.isEmpty
+        {
+            var bytes: [UInt8] = []
+            for delivery in batch { Self.write(delivery, as: format, into: &bytes) }
+            // After a failure, closing the consumer releases the records.
+            let time = try ContinuousClock().measure { try Output.send(bytes) }
             switch ack {
-            case .accept: delivery.accept()
-            case .reject: delivery.reject()
-            case .release: released.append(delivery)
+            case .accept: consumer.acknowledge(batch, as: .accept)
+            case .reject: consumer.acknowledge(batch, as: .reject)
+            case .release: released += batch
             }
-            printed += 1
-            if printed == count { break }
+            remaining -= batch.count
+            limit =
+                time < Self.batchTime
+                ? min(limit + batch.count, Self.batchRecordsMax) : (batch.count + 1) / 2
         }
         consumer.stop()
-        for delivery in released { delivery.release() }
+        consumer.acknowledge(released, as: .release)
         try await consumer.commit()
     }
 
-    private static func text(of delivery: ShareDelivery, as format: RecordFormat) -> [UInt8] {
+    private static func write(
+        _ delivery: ShareDelivery,
+        as format: RecordFormat,
+        into bytes: inout [UInt8]
+    ) {
         let record = delivery.record
         guard format == .json || format == .yaml else {
-            var bytes: [UInt8] = []
-            format.write(record.wireRecord, record.topic, record.partition, into: &bytes)
-            return bytes
+            return format.write(record.wireRecord, record.topic, record.partition, into: &bytes)
         }
         let object = RecordFormat.object(record.wireRecord, record.topic, record.partition)
             .appending([.init(name: "delivery_count", value: .integer(delivery.deliveryCount))])
-        return Array(
-            ((format == .json ? object.json : OutputValue.list([object]).yaml) + "\n").utf8
-        )
+        bytes += ((format == .json ? object.json : OutputValue.list([object]).yaml) + "\n").utf8
     }
 }
 

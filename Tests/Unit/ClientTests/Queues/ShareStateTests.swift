@@ -43,7 +43,7 @@ import Testing
     }
 
     private func take(from state: inout ShareState) throws -> RecordLock.ID {
-        let record = try state.takeRecord(at: .zero)
+        let record = try state.takeRecords(atMost: 1, at: .zero).first
         return try #require(record).lock
     }
 
@@ -82,7 +82,7 @@ import Testing
         for type in [AcknowledgeType.accept, .accept, .reject] {
             let lock = try take(from: &state)
             let results = [.renew, type, .release].map {
-                state.acknowledge(lock, as: $0, at: .zero)
+                state.acknowledge([lock], as: $0, at: .zero) == 0
             }
             #expect(results == [true, true, false])
         }
@@ -90,6 +90,17 @@ import Testing
         #expect(!state.hasAnswered(upTo: 1))
         #expect(send(from: &state) == ["0...1 accept", "2...2 reject", "3...5 release"])
         #expect(state.hasAnswered(upTo: state.acknowledgementCount))
+    }
+
+    @Test func aBatchIsTakenAndAcknowledgedAtOnceWithoutItsLostLocks() throws {
+        var state = waiting()
+        state.maxRecords = 2_000
+        #expect(state.beginFetch(at: 0)?.recordsMax == 2_000)
+        state.finishFetch(at: 0, try fetched(0...5), now: .zero)
+        let locks = try state.takeRecords(atMost: 5, at: .zero).map(\.lock)
+        #expect(state.acknowledge([locks[4]], as: .reject, at: .zero) == 0)
+        #expect(state.acknowledge(locks, as: .accept, at: .zero) == 1)
+        #expect(send(from: &state) == ["0...3 accept", "4...4 reject"])
     }
 
     @Test func locksAreRenewedUntilTheLimitAndThenExpire() throws {
@@ -112,7 +123,7 @@ import Testing
         #expect(state.needsLeaders && !state.wakesTakers)
         state.finishFetch(at: 0, try fetched(0...0), now: .zero)
         let results = [stale, try take(from: &state)].map {
-            state.acknowledge($0, as: .accept, at: .zero)
+            state.acknowledge([$0], as: .accept, at: .zero) == 0
         }
         #expect(results == [false, true])
     }

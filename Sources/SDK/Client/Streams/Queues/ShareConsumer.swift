@@ -70,6 +70,17 @@ public struct ShareConsumer: Sendable {
         }
     }
 
+    /// Waits for up to `limit` deliveries, which replaces `maxRecords` from now on; empty at their end.
+    package func nextBatch(atMost limit: Int) async throws -> [ShareDelivery] {
+        context.state.update { $0.maxRecords = limit }
+        return try await context.nextDeliveries(atMost: limit)
+    }
+
+    /// Accepts, releases or rejects several deliveries, in one request to each broker.
+    package func acknowledge(_ deliveries: [ShareDelivery], as type: AcknowledgeType) {
+        context.acknowledge(deliveries.compactMap { $0.claimLock() }, as: type)
+    }
+
     /// Waits until the cluster has answered all acknowledgements made so far.
     ///
     /// A record whose acceptance or rejection was confirmed is never delivered again.

@@ -25,9 +25,6 @@ public struct ShareConsumerConfiguration: Sendable {
     /// The most records to acquire in all, so that `martlet queue consume -n` takes no job it will not print.
     package var recordLimit = Int.max
 
-    /// Whether fetches start at one record and double, so that an early failure uses up few deliveries.
-    package var startsSlowly = false
-
     /// Ends the deliveries once every partition has had no record for this long.
     package var idleTimeout: Duration?
 

@@ -81,20 +81,21 @@ final class ShareContext: RetryContext {
         }
     }
 
-    /// Returns the next acquired record, and has the sessions fetch while there is none.
-    func nextRecord() async throws -> AcquiredRecord? {
+    /// Returns the next acquired records, and has the sessions fetch while there is none; empty at the end.
+    func nextDeliveries(atMost limit: Int) async throws -> [ShareDelivery] {
         while true {
             try Task.checkCancellation()
             let now = clock.now
-            let (record, isStopping) = try state.update { state in
-                (try state.takeRecord(at: now), state.isStopping)
+            let (records, isStopping) = try state.update { state in
+                (try state.takeRecords(atMost: limit, at: now), state.isStopping)
             }
-            if let record {
-                deliveredRecords.increment()
-                if record.deliveryCount > 1 { redeliveredRecords.increment() }
-                return record
+            if !records.isEmpty {
+                deliveredRecords.increment(by: records.count)
+                let redelivered = records.count { $0.deliveryCount > 1 }
+                if redelivered > 0 { redeliveredRecords.increment(by: redelivered) }
+                return records.map { ShareDelivery($0, self) }
             }
-            guard !isStopping else { return nil }
+            guard !isStopping else { return [] }
             try await awaitRecords()
         }
     }
@@ -110,12 +111,11 @@ final class ShareContext: RetryContext {
         state.update { if !$0.wakesTakers, $0.isDrained { $0.stop() } }
     }
 
-    func acknowledge(_ lock: RecordLock.ID, as type: AcknowledgeType) {
+    func acknowledge(_ locks: [RecordLock.ID], as type: AcknowledgeType) {
         let now = clock.now
-        let isQueued = state.update { $0.acknowledge(lock, as: type, at: now) }
-        if !isQueued, type != .renew {
-            reportFailure(of: 1, "the record's lock was lost", by: .current)
-        }
+        let lostCount = state.update { $0.acknowledge(locks, as: type, at: now) }
+        guard lostCount > 0, type != .renew else { return }
+        reportFailure(of: lostCount, "the record's lock was lost", by: .current)
     }
 
     /// Records acknowledgements that were not confirmed, for the next commit.

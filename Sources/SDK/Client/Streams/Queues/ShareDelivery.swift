@@ -41,13 +41,17 @@ public final class ShareDelivery: Sendable {
     /// Restarts the record's lock, which is only needed beyond ``ShareConsumerConfiguration/maxLockRenewal``.
     public func renew() {
         if !isAcknowledged.load(ordering: .relaxed) {
-            context.acknowledge(acquired.lock, as: .renew)
+            context.acknowledge([acquired.lock], as: .renew)
         }
     }
 
+    /// The lock, for the one call that may accept, release or reject the record.
+    func claimLock() -> RecordLock.ID? {
+        isAcknowledged.exchange(true, ordering: .relaxed) ? nil : acquired.lock
+    }
+
     private func acknowledge(_ type: AcknowledgeType) {
-        guard !isAcknowledged.exchange(true, ordering: .relaxed) else { return }
-        context.acknowledge(acquired.lock, as: type)
+        if let lock = claimLock() { context.acknowledge([lock], as: type) }
     }
 }
 
@@ -75,7 +79,7 @@ public struct ShareDeliveries: AsyncSequence, Sendable {
         public mutating func next(
             isolation actor: isolated (any Actor)? = #isolation
         ) async throws -> ShareDelivery? {
-            try await context.nextRecord().map { ShareDelivery($0, context) }
+            try await context.nextDeliveries(atMost: 1).first
         }
     }
 }

@@ -11,7 +11,7 @@ struct SharePartition: Hashable, Comparable, Sendable {
 }
 
 /// KIP-932's codes, and KIP-1222's for renewal.
-enum AcknowledgeType: Int8, Sendable {
+package enum AcknowledgeType: Int8, Sendable {
     /// An acquired offset that has no record, because of compaction or a transaction marker.
     case gap = 0
     case accept, release, reject, renew
@@ -54,6 +54,10 @@ struct Acknowledgements: Sendable {
     /// Removes and returns the acknowledgements of some types.
     mutating func take(where isTaken: (AcknowledgeType) -> Bool) -> Acknowledgements {
         var (taken, kept) = (Acknowledgements(), Acknowledgements())
+        if partitions.values.allSatisfy({ $0.values.allSatisfy { isTaken($0.type) } }) {
+            swap(&self, &taken)
+            return taken
+        }
         for (partition, ranges) in partitions {
             for range in ranges.values {
                 if isTaken(range.type) {
@@ -105,6 +109,14 @@ struct BrokerLocks: Sendable {
 
     func holds(_ id: RecordLock.ID, at now: Duration) -> Bool {
         held[id.partition]?[id.offset].map { $0.serial == id.serial && now < $0.expiry } ?? false
+    }
+
+    /// Queues an acknowledgement, which ends the lock unless it is a renewal; false if there is no such lock.
+    mutating func queue(_ type: AcknowledgeType, for id: RecordLock.ID, number: Int) -> Bool {
+        guard held[id.partition]?[id.offset]?.serial == id.serial else { return false }
+        if type != .renew { held[id.partition]?[id.offset] = nil }
+        pending.add((id.offset...id.offset, type, number), in: id.partition)
+        return true
     }
 
     /// Forgets expired locks, and queues the renewal of those that are half over.

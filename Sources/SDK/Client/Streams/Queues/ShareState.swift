@@ -48,6 +48,9 @@ struct ShareState: Sendable {
     private var buffer: Deque<AcquiredRecord> = []
     private var acquiredCount = 0
 
+    /// The configuration's value, until `ShareConsumer.nextBatch` sets its own.
+    var maxRecords: Int
+
     /// The iterations that are waiting for a record.
     var waitingTakers = 0
     private(set) var acknowledgementCount = 0
@@ -61,7 +64,10 @@ struct ShareState: Sendable {
     var isClosing = false
     var failure: (any Error)?
 
-    init(_ configuration: ShareConsumerConfiguration) { self.configuration = configuration }
+    init(_ configuration: ShareConsumerConfiguration) {
+        self.configuration = configuration
+        maxRecords = configuration.maxRecords
+    }
 
     var needsLeaders: Bool { led.values.reduce(0) { $0 + $1.count } < assignment.count }
 
@@ -115,8 +121,7 @@ extension ShareState {
     /// The broker's share of `maxRecords`; if there is too little for all, the longest wait goes first.
     func grant(for node: Int32) -> Grant? {
         guard waitingTakers > 0, !wakesTakers, let partitions = led[node] else { return nil }
-        var total = min(configuration.maxRecords, configuration.recordLimit - acquiredCount)
-        if configuration.startsSlowly { total = min(total, acquiredCount + 1) }
+        let total = min(maxRecords, configuration.recordLimit - acquiredCount)
         let share = max(1, total / led.count)
         let place = { (node: Int32) in (fetching[node]?.turn ?? 0, node) }
         let ahead = led.keys.count { fetching[$0]?.quota ?? 0 == 0 && place($0) < place(node) }
@@ -166,14 +171,15 @@ extension ShareState {
         if isStopping { stop() }
     }
 
-    /// Returns the next buffered record whose lock has not expired.
-    mutating func takeRecord(at now: Duration) throws -> AcquiredRecord? {
-        guard !isStopping else { return nil }
+    /// Returns up to `limit` buffered records whose locks have not expired.
+    mutating func takeRecords(atMost limit: Int, at now: Duration) throws -> [AcquiredRecord] {
+        guard !isStopping else { return [] }
         if let failure { throw failure }
-        while let next = buffer.popFirst() {
-            if holds(next.lock, at: now) { return next }
+        var taken: [AcquiredRecord] = []
+        while taken.count < limit, let next = buffer.popFirst() {
+            if holds(next.lock, at: now) { taken.append(next) }
         }
-        return nil
+        return taken
     }
 }
 
@@ -183,24 +189,23 @@ extension ShareState {
         locks[id.node]?.holds(id, at: now) ?? false
     }
 
-    /// Returns false without a lock, for which the broker would fail the partition's other ones too.
+    /// Returns how many it skips for lack of a lock, for which the broker would fail the partition's others too.
     mutating func acknowledge(
-        _ id: RecordLock.ID,
+        _ ids: [RecordLock.ID],
         as type: AcknowledgeType,
         at now: Duration
-    ) -> Bool {
-        guard holds(id, at: now) else { return false }
-        queue(type, for: id)
-        if type != .renew { unanswered[.current] = acknowledgementCount }
-        return true
+    ) -> Int {
+        let held = ids.filter { holds($0, at: now) }
+        for id in held { queue(type, for: id) }
+        if type != .renew, !held.isEmpty { unanswered[.current] = acknowledgementCount }
+        return ids.count - held.count
     }
 
     private mutating func queue(_ type: AcknowledgeType, for id: RecordLock.ID) {
-        guard locks[id.node]?.held[id.partition]?[id.offset]?.serial == id.serial else { return }
-        if type != .renew { locks[id.node]?.held[id.partition]?[id.offset] = nil }
+        guard locks[id.node]?.queue(type, for: id, number: acknowledgementCount + 1) == true else {
+            return
+        }
         acknowledgementCount += 1
-        let number = acknowledgementCount
-        locks[id.node]?.pending.add((id.offset...id.offset, type, number), in: id.partition)
     }
 
     mutating func maintainLocks(at now: Duration) {
