@@ -36,13 +36,26 @@ struct EvaluationRequest {
         }
     }
 
+    /// Evaluates a flag in place, and again on the threads of the caller's tenant if that takes too long.
     func evaluate(
         _ key: String,
         in definition: FlagDefinition?,
+        for caller: Caller,
         _ metrics: FlagMetrics
-    ) -> FlagEvaluation {
-        let result =
-            definition?.evaluate(key, context: context, timestamp: timestamp) ?? .notFound(key)
+    ) async throws -> FlagEvaluation {
+        let result: FlagEvaluation
+        if let brief = definition?.evaluate(
+            key,
+            context: context,
+            timestamp: timestamp,
+            stepsMax: Limits.lookupStepsMax
+        ) {
+            result = brief
+        } else {
+            result = try await caller.compute {
+                definition?.evaluate(key, context: context, timestamp: timestamp) ?? .notFound(key)
+            }
+        }
         metrics.count([result])
         return result
     }

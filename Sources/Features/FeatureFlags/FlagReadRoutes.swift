@@ -11,17 +11,13 @@ struct FlagReadRoutes: Sendable {
 
     func add(to table: inout RouteTable) {
         table.add(.get, "flag-sets", query: PageRequest.parameters) { try await list($0, $1) }
-        table.add(.get, "flag-sets/{name}", query: ["version"], for: .applications) {
-            request,
-            caller in
-            let (set, tag) = try await selected(request, caller)
-            return tag.storableResponse(to: request) { set.json.json() }
-        }
-        table.add(.get, "flag-sets/{name}/definition", query: ["version"], for: .applications) {
-            request,
-            caller in
-            let (set, tag) = try await selected(request, caller)
-            return tag.storableResponse(to: request) { Array((set.definition.json + "\n").utf8) }
+        table.lookups { table in
+            table.add(.get, "flag-sets/{name}", query: ["version"], for: .applications) {
+                try await read($0, $1) { $0.json.json() }
+            }
+            table.add(.get, "flag-sets/{name}/definition", query: ["version"], for: .applications) {
+                try await read($0, $1) { Array(($0.definition.json + "\n").utf8) }
+            }
         }
         table.add(.get, "flag-sets/{name}/history") { request, caller in
             let name = try caller.flagSet(request.path(), toBeUsedFor: .read)
@@ -54,16 +50,23 @@ struct FlagReadRoutes: Sendable {
         return .value(.object(fields))
     }
 
-    private func selected(
+    private func read(
         _ request: APIRequest,
-        _ caller: Caller
-    ) async throws -> (FlagSet, EntityTag) {
+        _ caller: Caller,
+        as render: (FlagSet) -> [UInt8]
+    ) async throws -> Response {
         let name = try caller.flagSet(request.path(), toBeUsedFor: .read)
         if let number = try request.integer("version", in: 1...APILimits.integerMax) {
-            return try await store.version(number, of: name, for: caller)
+            return try await caller.compute {
+                let (set, tag) = try await store.version(number, of: name, for: caller)
+                return tag.storableResponse(to: request) { render(set) }
+            }
         }
         let current = try await store.current(name, for: caller)
-        return (try current.flagSet(), current.tag)
+        let set = try current.flagSet()
+        return try await caller.compute(onBytes: current.update.count) {
+            current.tag.storableResponse(to: request) { render(set) }
+        }
     }
 
     /// A missing set is a state like any other, so that clients cannot mistake a proxy's 404 for it.

@@ -12,6 +12,9 @@ enum Limits {
     /// The body of a request for an evaluation.
     static let contextBytesMax = 64 << 10
 
+    /// The steps that an evaluation may take on a shard's event loop.
+    static let lookupStepsMax = 1_000
+
     /// How often a change is tried while other clients change the same set.
     static let changeAttempts = 10
 }

@@ -21,19 +21,21 @@ struct OFREPRoutes: Sendable {
             table.addAtRoot(.post, path, errors: { Self.failure($0) }) { request, caller in
                 let name = try caller.flagSet(Self.selectedSet(request), toBeUsedFor: .read)
                 let evaluation = try await EvaluationRequest(reading: request)
-                let flags = try await definition(name, caller)
+                let (flags, _) = try await definition(name, caller)
                 return try await caller.compute {
                     Self.tagged(evaluation.evaluateAll(in: flags, metrics), request)
                 }
             }
-            table.addAtRoot(.post, path + "/{key}", errors: { Self.failure($0) }) {
-                request,
-                caller in
-                let key = try request.path("key")
-                do {
-                    return try await evaluate(key, request, caller)
-                } catch {
-                    return Self.failure(error, key: key)
+            table.lookups { table in
+                table.addAtRoot(.post, path + "/{key}", errors: { Self.failure($0) }) {
+                    request,
+                    caller in
+                    let key = try request.path("key")
+                    do {
+                        return try await evaluate(key, request, caller)
+                    } catch {
+                        return Self.failure(error, key: key)
+                    }
                 }
             }
         }
@@ -46,8 +48,8 @@ struct OFREPRoutes: Sendable {
     ) async throws -> Response {
         let name = try caller.flagSet(Self.selectedSet(request), toBeUsedFor: .read)
         let evaluation = try await EvaluationRequest(reading: request)
-        let definition = try await definition(name, caller)
-        let result = evaluation.evaluate(key, in: definition, metrics)
+        let (definition, byteCount) = try await definition(name, caller)
+        let result = try await evaluation.evaluate(key, in: definition, for: caller, metrics)
         switch result.reason {
         case .notFound where definition == nil:
             let body: FlagValue = [
@@ -57,14 +59,21 @@ struct OFREPRoutes: Sendable {
             return .value(body, status: .notFound)
         case .notFound: return .value(result.json, status: .notFound)
         case .error: return .value(result.json, status: .badRequest)
-        case .static, .default, .targetingMatch, .disabled: return Self.tagged(result.json, request)
+        case .static, .default, .targetingMatch, .disabled:
+            return try await caller.compute(onBytes: byteCount) {
+                Self.tagged(result.json, request)
+            }
         }
     }
 
-    private func definition(_ name: String, _ caller: Caller) async throws -> FlagDefinition? {
-        guard let current = try await store.view(for: caller).sets[name] else { return nil }
+    /// The set's definition if it exists, and its size, which bounds that of any result.
+    private func definition(
+        _ name: String,
+        _ caller: Caller
+    ) async throws -> (FlagDefinition?, byteCount: Int) {
+        guard let current = try await store.view(for: caller).sets[name] else { return (nil, 0) }
         do throws(APIError) {
-            return try current.flagSet().definition
+            return (try current.flagSet().definition, current.update.count)
         } catch {
             throw EvaluationRequest.Invalid(code: "PARSE_ERROR", message: error.message)
         }

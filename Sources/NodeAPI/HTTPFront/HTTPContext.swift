@@ -76,6 +76,8 @@ public struct HTTPContext: Hummingbird.RequestContext {
 }
 
 /// A set of routes that the HTTP port serves besides the probes.
+///
+/// Routes start on a shard's event loop, and must use `HTTPExchange.offEventLoop` for all but brief work.
 public protocol HTTPService: Sendable {
     func addRoutes(to router: Hummingbird.Router<HTTPContext>)
 }

@@ -26,6 +26,15 @@ public final class HTTPExchange: Sendable {
         if let socket { socket.pool.noteUse(of: socket.channel, by: owner) }
     }
 
+    /// Runs `body` on Swift's shared threads, where long work does not delay the connection's shard.
+    public func offEventLoop<Value>(
+        if isNeeded: Bool = true,
+        _ body: () async throws -> Value
+    ) async rethrows -> Value {
+        guard isNeeded, socket != nil else { return try await body() }
+        return try await withTaskExecutorPreference(globalConcurrentExecutor) { try await body() }
+    }
+
     /// Reserves memory for as long as the result is kept; nil if the holder gets no room in time.
     public func reserve(_ byteCount: Int, within limit: Duration) async -> BudgetLease? {
         let (deadline, holder) = (Runtime.now + limit, holder.withLock { $0 })

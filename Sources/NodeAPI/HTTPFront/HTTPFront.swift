@@ -11,7 +11,8 @@ internal import Synchronization
 /// Serves a node's HTTP port with Hummingbird.
 ///
 /// The node accepts the connections, so this port shares the connection limit, TLS reloading and accept
-/// backoff of the other ports. Each connection then runs in its own task, off the shards' threads.
+/// backoff of the other ports. Each connection then runs in its own task on its shard's event loop,
+/// which routes leave with `HTTPExchange.offEventLoop` unless their work is brief.
 /// The owner must call `shutdown()` before it stops the event loops.
 public final class HTTPFront: Sendable {
     private typealias Connection = (http: HTTP1Channel, value: EventLoopFuture<HTTP1Channel.Value>)
@@ -48,7 +49,8 @@ public final class HTTPFront: Sendable {
         server = Task {
             await withDiscardingTaskGroup { group in
                 for await connection in connections {
-                    group.addTask {
+                    let executor = EventLoopExecutor(connection.value.eventLoop)
+                    group.addTask(executorPreference: executor) {
                         guard let value = try? await connection.value.get() else { return }
                         await connection.http.handle(value: value, logger: logger)
                     }
@@ -76,12 +78,12 @@ public final class HTTPFront: Sendable {
             IdleStateHandler(allTimeout: limits.idleTimeout),
             ConnectionCloseHandler(limits: limits)
         )
-        let http = http(for: client, in: pool)
+        let validator = RequestValidationHandler()
+        let http = http(for: client, in: pool, weight: validator.weight)
         let connection = http.setup(channel: channel, logger: logger)
         // Hummingbird's writer traps if it is released unused, so it is handed over before any throw.
         accepted.yield((http, connection))
         let decoder = try pipeline.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self)
-        let validator = RequestValidationHandler()
         try pipeline.addHandler(validator, position: .after(decoder))
         try pipeline.addHandler(
             LineEndingHandler { validator.acceptsRequests },
@@ -110,7 +112,8 @@ public final class HTTPFront: Sendable {
 
     private func http(
         for client: HTTPConnection,
-        in pool: ConnectionPool<BudgetHolder>
+        in pool: ConnectionPool<BudgetHolder>,
+        weight: RequestWeight
     ) -> HTTP1Channel {
         let decoder = HTTP1Channel.Configuration.DecoderConfiguration(
             maxHeaderFieldSize: limits.headBytes,
@@ -124,7 +127,9 @@ public final class HTTPFront: Sendable {
                 let context = HTTPContext(
                     source: .init(logger: logger, connection: client, exchange: exchange)
                 )
-                var response = try await responder.respond(to: request, context: context)
+                var response = try await exchange.offEventLoop(if: weight.isHeavy) {
+                    try await responder.respond(to: request, context: context)
+                }
                 if request.method == .head { response = response.createHeadResponse() }
                 try await writer.write(response: response.head, body: response.body)
                 await exchange.waitUntilSent()

@@ -5,6 +5,9 @@ public struct HTTPLimits: Sendable {
     /// A response of up to this size counts as part of its connection instead of against the memory budget.
     public static let smallResponseBytes = 64 << 10
 
+    /// A request with a larger head or body never runs on its shard's event loop.
+    static let lightRequestBytes = 2 << 10
+
     public var connections = 16_384
 
     /// Further connections, for when the node's clients have used up their descriptors.

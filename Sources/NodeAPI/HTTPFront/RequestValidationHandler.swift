@@ -29,6 +29,8 @@ final class RequestValidationHandler: ChannelDuplexHandler {
     /// The largest body after which a connection stays open, as OFREP's many small requests need.
     private static let keptBodyBytesMax = 64 << 10
 
+    let weight = RequestWeight()
+
     private var state = State.open
     private var unansweredCount = 0
 
@@ -50,6 +52,9 @@ final class RequestValidationHandler: ChannelDuplexHandler {
             } else if Self.bodyBytes(of: head) > 0 {
                 state = .readingBody
             }
+            let isChunked = head.headers.contains(name: "transfer-encoding")
+            let bodyBytes = isChunked ? .max : Self.bodyBytes(of: head)
+            weight.note(head, bodyBytes: bodyBytes, isPipelined: unansweredCount > 0)
             unansweredCount += 1
             awaitsContinue = Self.expectsContinue(head)
             continueIfNext(context)

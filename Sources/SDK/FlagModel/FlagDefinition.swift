@@ -81,6 +81,18 @@ public struct FlagDefinition: Sendable {
         return evaluate(key, context: context, timestamp: timestamp, steps: &steps)
     }
 
+    /// Returns nil instead of an error if the evaluation takes `stepsMax` steps or more.
+    package func evaluate(
+        _ key: String,
+        context: FlagContext,
+        timestamp: Int64,
+        stepsMax: Int
+    ) -> FlagEvaluation? {
+        var steps = stepsMax
+        let result = evaluate(key, context: context, timestamp: timestamp, steps: &steps)
+        return steps > 0 ? result : nil
+    }
+
     /// Evaluates every flag, in the order of the keys, within one limit for all.
     package func evaluateAll(context: FlagContext, timestamp: Int64) -> [FlagEvaluation] {
         var steps = FlagLimits.bulkStepsMax

@@ -7,7 +7,7 @@ import NIOPosix
 
 /// Probes that echo the request.
 ///
-/// `/readyz/stalled` answers only when it is cancelled.
+/// `/readyz/stalled` answers only when it is cancelled, and `/livez/thread` whether it runs on an event loop.
 struct EchoProbes: NodeProbes {
     let stalls = AsyncStream.makeStream(of: Void.self)
 
@@ -17,6 +17,10 @@ struct EchoProbes: NodeProbes {
             let never = AsyncStream.makeStream(of: Void.self)
             for await _ in never.stream {}
             never.continuation.finish()
+        }
+        if request.path == "/livez/thread" {
+            let text = MultiThreadedEventLoopGroup.currentEventLoop == nil ? "<off>" : "<on>"
+            return Response(status: .ok, body: ResponseBody(byteBuffer: ByteBuffer(string: text)))
         }
         let text = "<\(request.method) \(request.authority ?? "-") \(request.path ?? "")>"
         return Response(status: .ok, body: ResponseBody(byteBuffer: ByteBuffer(string: text)))

@@ -56,6 +56,14 @@ struct SchemaResponse: Encodable {
         self.subject = subject
         (version, id, deleted) = (found.version, found.id, found.deleted ? true : nil)
     }
+
+    /// Encodes it, on the threads of the caller's tenant if it may be large.
+    func encoded(for caller: Caller) async throws -> Response {
+        let byteCount =
+            schema.utf8.count + (references?.count ?? 0) * 2 * RegistryLimits.nameBytes
+            + (metadata == nil ? 0 : RegistryLimits.metadataBytes)
+        return try await caller.compute(onBytes: byteCount) { .confluent(self) }
+    }
 }
 
 extension SchemaTextFormat {

@@ -15,7 +15,11 @@ struct SchemaRoutes {
         }
         table.addConfluent(.get, "schemas") { try await list($0, $1) }
         table.addConfluent(.get, "schemas/types") { _, _ in .confluent(SchemaFormat.allCases) }
-        table.addConfluent(.get, "schemas/ids/{id}") { .confluent(try await read($0, $1)) }
+        table.lookups { table in
+            table.addConfluent(.get, "schemas/ids/{id}") {
+                try await read($0, $1).encoded(for: $1.caller)
+            }
+        }
         table.addConfluent(.get, "schemas/ids/{id}/schema") {
             .bytes(try await read($0, $1).schema.utf8, type: Response.confluentType)
         }
@@ -32,7 +36,10 @@ struct SchemaRoutes {
     {
         let id = try request.schemaID
         let snapshot = try await registry.snapshot(for: access.caller)
-        _ = try access.schema(id: id, in: snapshot.view)
+        let namesBytes = snapshot.view.subjectCount(with: id) * RegistryLimits.nameBytes
+        _ = try await access.caller.compute(onBytes: namesBytes) {
+            try access.schema(id: id, in: snapshot.view)
+        }
         var response = try await request.format.response(for: access.caller) {
             try SchemaResponse(id, in: snapshot, format: $0)
         }

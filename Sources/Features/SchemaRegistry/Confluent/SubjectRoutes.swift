@@ -33,7 +33,9 @@ struct SubjectRoutes {
         table.addConfluent(.get, "subjects/{name}/metadata") { .confluent(try await find($0, $1)) }
         table.addConfluent(.get, versions) { try await listVersions($0, $1) }
         table.addConfluent(.post, versions) { try await register($0, $1) }
-        table.addConfluent(.get, version) { .confluent(try await read($0, $1)) }
+        table.lookups { table in
+            table.addConfluent(.get, version) { try await read($0, $1).encoded(for: $1.caller) }
+        }
         table.addConfluent(.delete, version) { request, access in
             let (deletion, number) = try (deletion(request, access), request.version)
             return .confluent(

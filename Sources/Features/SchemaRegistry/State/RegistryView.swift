@@ -104,6 +104,9 @@ struct RegistryView: CountingView {
         (subjectsByID[id] ?? []).filter { includingDeleted || isLive(id, in: $0) }.sorted()
     }
 
+    /// It includes the subjects in which the schema is soft-deleted.
+    func subjectCount(with id: Int32) -> Int { subjectsByID[id]?.count ?? 0 }
+
     func versions(with id: Int32, includingDeleted: Bool) -> [SubjectVersion] {
         subjects(with: id, includingDeleted: includingDeleted).flatMap { subject in
             self[subject].versions(includingDeleted: includingDeleted).filter { $0.id == id }

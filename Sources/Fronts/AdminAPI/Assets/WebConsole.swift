@@ -27,11 +27,16 @@ public struct WebConsole: HTTPService {
 
     public func addRoutes(to router: Router<HTTPContext>) {
         for method in [HTTPRequest.Method.get, .head] {
-            router.on("/", method: method) { request, _ in
-                try Self.respond(to: request, with: Self.index)
+            router.on("/", method: method) { request, context in
+                try await context.exchange.offEventLoop {
+                    try Self.respond(to: request, with: Self.index)
+                }
             }
-            router.on("console/**", method: method) { request, _ in
-                try Self.respond(to: request, with: String(request.uri.path.dropFirst()))
+            router.on("console/**", method: method) { request, context in
+                let path = String(request.uri.path.dropFirst())
+                return try await context.exchange.offEventLoop {
+                    try Self.respond(to: request, with: path)
+                }
             }
         }
     }

@@ -40,6 +40,7 @@ public struct RouteTable: Sendable {
         ///
         /// Our routes reject them, because a misspelt `tenant` or `if_revision` would change the wrong thing.
         public let query: [String]?
+        var isLookup = false
         let respond: @Sendable (APIRequest) async throws -> Response
     }
 
@@ -59,6 +60,7 @@ public struct RouteTable: Sendable {
     public private(set) var routes: [String: [Method: Route]] = [:]
     private var rootRoutes: [String: (errors: ErrorFormat, routes: [Method: Route])] = [:]
     private var metering = Metering.fronts
+    private var addsLookups = false
     private let authenticator: Authenticator
     private let operators = RequestLimiter(
         totalMax: APILimits.requestsMax,
@@ -113,6 +115,15 @@ public struct RouteTable: Sendable {
         metering = outer
     }
 
+    /// Has the routes that `add` adds run on the connection's event loop, which spares them all thread switches.
+    ///
+    /// They must pass any work that grows with stored data to `Caller.compute`.
+    public mutating func lookups(_ add: (inout RouteTable) -> Void) {
+        addsLookups = true
+        add(&self)
+        addsLookups = false
+    }
+
     /// Adds a route that needs no login.
     public mutating func addOpen(
         _ method: Method,
@@ -160,7 +171,7 @@ public struct RouteTable: Sendable {
             metering: metering,
             limiter: audience == .operators ? operators : applications
         )
-        return Route(query: query) { [authenticator] request in
+        return Route(query: query, isLookup: addsLookups) { [authenticator] request in
             let caller = try await authenticator.admit(request, to: action)
             var request = request
             request.caller = caller
@@ -188,7 +199,9 @@ public struct RouteTable: Sendable {
             )
         }
         do {
-            return try await route.respond(APIRequest(request, context, accepting: route.query))
+            return try await context.exchange.offEventLoop(if: !route.isLookup) {
+                try await route.respond(APIRequest(request, context, accepting: route.query))
+            }
         } catch {
             return errors(error)
         }

@@ -46,4 +46,13 @@ extension Caller {
             try await body()
         }
     }
+
+    /// The same for work that is linear in `byteCount`; a small amount costs less than the switch of threads.
+    public func compute<Value>(
+        onBytes byteCount: Int,
+        _ body: () throws -> Value
+    ) async throws -> Value {
+        guard byteCount > APILimits.smallBodyBytes else { return try body() }
+        return try await compute { try body() }
+    }
 }
