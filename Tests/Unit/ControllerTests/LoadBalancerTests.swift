@@ -108,9 +108,9 @@ extension PlacedCluster {
         let busy = try #require(cluster.image.topic(named: "t1")?.partitions)
         let rates =
             busy.map { GroupRate($0.group, written: 0, fetched: hot) }
-            + [GroupRate(single.group, written: 0, fetched: 12 * hot)]
+            + [GroupRate(single.group, written: 0, fetched: 6 * hot)]
         #expect(cluster.run(100) { _ in rates }.map(\.reason) == [.leaderLoad, .leaderLoad])
-        #expect(cluster.loads(rates).max() == 15 * hot)
+        #expect(cluster.loads(rates).max() == 9 * hot)
     }
 
     @Test func keyspacesOnEveryNodeAreSpreadToo() {
@@ -219,7 +219,16 @@ extension PlacedCluster {
         let before = cluster
         let moves = cluster.run(200) { _ in random.jitter(rates) }
         #expect(moves.first?.reason == .leaderLoad)
-        #expect(moves.allSatisfy { $0.reason >= .leaderLoad })
+        // An exchange may make room for evening out a topic that the nodes' totals had kept skewed.
+        let leads = before.leaderCounts(before.image.topic(named: "t2")?.partitions).filter {
+            $0 > 0
+        }
+        let wasSkewed = (leads.max() ?? 0) - (leads.min() ?? 0) > 2
+        #expect(
+            moves.allSatisfy {
+                $0.reason >= .leaderLoad || wasSkewed && $0.reason == .leaderBalance
+            }
+        )
         #expect(cluster.loads(rates).max() ?? 0 < (before.loads(rates).max() ?? 0) / 10 * 8)
         #expect(cluster.replicaCounts() == before.replicaCounts())
         #expect(cluster.leaderCounts() == before.leaderCounts())

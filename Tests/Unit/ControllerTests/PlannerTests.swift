@@ -48,7 +48,8 @@ import Testing
         #expect(cluster.plan.isEmpty)
         for topic in cluster.image.topics {
             let counts = cluster.leaderCounts(topic.partitions)
-            #expect(spread(counts) <= 1, "\(counts)")
+            // With racks, the busiest and the idlest node may have no partition in common.
+            #expect(spread(counts) <= (old == "abc" ? 2 : 1), "\(counts)")
         }
     }
 

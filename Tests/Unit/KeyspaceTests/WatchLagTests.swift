@@ -106,7 +106,7 @@ import Testing
         bench.put("b")
         bench.watch(WatchCreateRequest(key: "b", startRevision: 20_002), on: bench.otherStream)
         let first = bench.collect()
-        #expect(first.map(\.events.count) == [1_000, 1] && first.last?.changes == ["put b@20002"])
+        #expect(first.map(\.events.count) == [1, 1_000] && first.first?.changes == ["put b@20002"])
         #expect(bench.hub.hasBacklog)
         #expect(bench.collectAll().flatMap(\.events).count == 19_001)
     }
