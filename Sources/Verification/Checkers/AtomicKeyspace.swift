@@ -126,21 +126,6 @@ public struct AtomicKeyspace {
 extension OperationResponse {
     /// The answer under a header of this revision.
     public func bearing(_ revision: Int64) -> OperationResponse {
-        let header = ResponseHeader(revision: revision)
-        switch self {
-        case .put(var response):
-            response.header = header
-            return .put(response)
-        case .range(var response):
-            response.header = header
-            return .range(response)
-        case .deleteRange(var response):
-            response.header = header
-            return .deleteRange(response)
-        case .txn(var response):
-            response.header = header
-            return .txn(response)
-        case .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive: return self
-        }
+        withHeader(ResponseHeader(revision: revision))
     }
 }

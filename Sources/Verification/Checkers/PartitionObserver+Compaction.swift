@@ -145,7 +145,7 @@ extension PartitionObserver {
         }
     }
 
-    private func isAborted(_ batch: ObservedBatch) -> Bool {
+    public func isAborted(_ batch: ObservedBatch) -> Bool {
         guard case .records(let source, _, isTransactional: true) = batch.content else {
             return false
         }

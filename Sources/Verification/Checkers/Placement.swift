@@ -57,17 +57,24 @@ extension OperationResponse {
 
     /// The answer without its headers, to be compared with the model's.
     var withoutHeaders: OperationResponse {
+        if case .txn(let response) = self { .txn(response.withoutHeaders) } else { withHeader(nil) }
+    }
+
+    /// Replaces the outermost header of an operation on keys.
+    func withHeader(_ header: ResponseHeader?) -> OperationResponse {
         switch self {
         case .put(var response):
-            response.header = nil
+            response.header = header
             return .put(response)
         case .range(var response):
-            response.header = nil
+            response.header = header
             return .range(response)
         case .deleteRange(var response):
-            response.header = nil
+            response.header = header
             return .deleteRange(response)
-        case .txn(let response): return .txn(response.withoutHeaders)
+        case .txn(var response):
+            response.header = header
+            return .txn(response)
         case .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive: return self
         }
     }

@@ -122,7 +122,7 @@ final class KafkaClient: SimulationComponent {
         let timeout: UInt64? = Request.api == .joinGroup ? 8_000_000_000 : nil
         exchange(request, with: node, timeout: timeout, mayRepeat: call.mayRepeat) {
             [self] response in
-            let code = response.map(Request.errorCode) ?? .notCoordinator
+            let code = response?.errorCode ?? .notCoordinator
             if let key, [.notCoordinator, .coordinatorNotAvailable].contains(code) {
                 coordinators[key.name] = nil
             }

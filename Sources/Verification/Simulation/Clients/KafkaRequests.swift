@@ -6,9 +6,11 @@ protocol KafkaRequest: KafkaMessage {
 }
 
 /// A request to a group or transaction coordinator.
-protocol CoordinatorRequest: KafkaRequest {
+protocol CoordinatorRequest: KafkaRequest where Response: CoordinatorResponse {}
+
+protocol CoordinatorResponse {
     /// The response's error or, if it has only errors per partition, that of the first.
-    static func errorCode(of response: Response) -> KafkaErrorCode
+    var errorCode: KafkaErrorCode { get }
 }
 
 extension ProduceRequest: KafkaRequest { typealias Response = ProduceResponse }
@@ -30,75 +32,41 @@ extension IncrementalAlterConfigsRequest: KafkaRequest {
 
 extension ShareGroupHeartbeatRequest: CoordinatorRequest {
     typealias Response = ShareGroupHeartbeatResponse
-
-    static func errorCode(of response: Response) -> KafkaErrorCode { response.errorCode }
 }
-
-extension JoinGroupRequest: CoordinatorRequest {
-    typealias Response = JoinGroupResponse
-
-    static func errorCode(of response: Response) -> KafkaErrorCode { response.errorCode }
-}
-
-extension SyncGroupRequest: CoordinatorRequest {
-    typealias Response = SyncGroupResponse
-
-    static func errorCode(of response: Response) -> KafkaErrorCode { response.errorCode }
-}
-
-extension HeartbeatRequest: CoordinatorRequest {
-    typealias Response = HeartbeatResponse
-
-    static func errorCode(of response: Response) -> KafkaErrorCode { response.errorCode }
-}
-
-extension LeaveGroupRequest: CoordinatorRequest {
-    typealias Response = LeaveGroupResponse
-
-    static func errorCode(of response: Response) -> KafkaErrorCode { response.errorCode }
-}
-
+extension JoinGroupRequest: CoordinatorRequest { typealias Response = JoinGroupResponse }
+extension SyncGroupRequest: CoordinatorRequest { typealias Response = SyncGroupResponse }
+extension HeartbeatRequest: CoordinatorRequest { typealias Response = HeartbeatResponse }
+extension LeaveGroupRequest: CoordinatorRequest { typealias Response = LeaveGroupResponse }
 extension ConsumerGroupHeartbeatRequest: CoordinatorRequest {
     typealias Response = ConsumerGroupHeartbeatResponse
-
-    static func errorCode(of response: Response) -> KafkaErrorCode {
-        response.errorCode
-    }
 }
-
-extension InitProducerIDRequest: CoordinatorRequest {
-    typealias Response = InitProducerIDResponse
-
-    static func errorCode(of response: Response) -> KafkaErrorCode {
-        response.errorCode
-    }
-}
-
-extension EndTxnRequest: CoordinatorRequest {
-    typealias Response = EndTxnResponse
-
-    static func errorCode(of response: Response) -> KafkaErrorCode { response.errorCode }
-}
-
-extension OffsetFetchRequest: CoordinatorRequest {
-    typealias Response = OffsetFetchResponse
-
-    static func errorCode(of response: Response) -> KafkaErrorCode { response.errorCode }
-}
-
-extension OffsetCommitRequest: CoordinatorRequest {
-    typealias Response = OffsetCommitResponse
-
-    static func errorCode(of response: Response) -> KafkaErrorCode {
-        response.topics.first?.partitions.first?.errorCode ?? .unknownServerError
-    }
-}
-
+extension InitProducerIDRequest: CoordinatorRequest { typealias Response = InitProducerIDResponse }
+extension EndTxnRequest: CoordinatorRequest { typealias Response = EndTxnResponse }
+extension OffsetFetchRequest: CoordinatorRequest { typealias Response = OffsetFetchResponse }
+extension OffsetCommitRequest: CoordinatorRequest { typealias Response = OffsetCommitResponse }
 extension TxnOffsetCommitRequest: CoordinatorRequest {
     typealias Response = TxnOffsetCommitResponse
+}
 
-    static func errorCode(of response: Response) -> KafkaErrorCode {
-        response.topics.first?.partitions.first?.errorCode ?? .unknownServerError
+extension ShareGroupHeartbeatResponse: CoordinatorResponse {}
+extension JoinGroupResponse: CoordinatorResponse {}
+extension SyncGroupResponse: CoordinatorResponse {}
+extension HeartbeatResponse: CoordinatorResponse {}
+extension LeaveGroupResponse: CoordinatorResponse {}
+extension ConsumerGroupHeartbeatResponse: CoordinatorResponse {}
+extension InitProducerIDResponse: CoordinatorResponse {}
+extension EndTxnResponse: CoordinatorResponse {}
+extension OffsetFetchResponse: CoordinatorResponse {}
+
+extension OffsetCommitResponse: CoordinatorResponse {
+    var errorCode: KafkaErrorCode {
+        topics.first?.partitions.first?.errorCode ?? .unknownServerError
+    }
+}
+
+extension TxnOffsetCommitResponse: CoordinatorResponse {
+    var errorCode: KafkaErrorCode {
+        topics.first?.partitions.first?.errorCode ?? .unknownServerError
     }
 }
 

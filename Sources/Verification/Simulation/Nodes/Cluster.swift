@@ -59,6 +59,19 @@ final class Cluster: SimulationComponent {
         return found?.node
     }
 
+    /// Has a node propose a record to the control group, without waiting for the outcome.
+    func propose(_ record: ClusterRecord, on node: SimulatedNode) {
+        log("node \(node.id) proposes \(record)")
+        node.process?.home.call { $0.propose(record) }
+    }
+
+    /// Has the control group's leader propose a record, if it is awake.
+    func propose(_ record: ClusterRecord) {
+        if let leader = leader(of: .control), leader.isAwake(at: now) {
+            propose(record, on: leader)
+        }
+    }
+
     func isMember(_ node: SimulatedNode) -> Bool {
         guard options.changesMembers else { return true }
         guard let image = leaderMetadata, image.isFounded else {

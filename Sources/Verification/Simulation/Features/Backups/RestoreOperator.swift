@@ -50,7 +50,10 @@ final class RestoreOperator: SimulationComponent {
             source = id
             // No stopped attempt at an earlier restore may have changed it since.
             if let earlier = restored[request.target] { try await checker.check(earlier) }
-            if request.keyspace == Self.locks, random.happens(permille: 700) { dropLocks() }
+            if request.keyspace == Self.locks, random.happens(permille: 700) {
+                // The leader appends the record at once, so it cannot take effect after the restore.
+                network.cluster.propose(.keyspaceDropped(Self.locks))
+            }
             try await complete(request)
             try await checker.check(expectation)
             restored[request.target] = expectation
@@ -106,15 +109,6 @@ final class RestoreOperator: SimulationComponent {
             request.keyspace = Self.locks
             return (request, .keyspace(Self.locks, saved, above: issuedRevision))
         }
-    }
-
-    /// The leader appends the record at once, so it cannot take effect after the restore.
-    private func dropLocks() {
-        guard let leader = network.cluster.leader(of: .control), leader.isAwake(at: now) else {
-            return
-        }
-        log("node \(leader.id) drops keyspace \(Self.locks)")
-        leader.process?.home.call { $0.propose(.keyspaceDropped(Self.locks)) }
     }
 
     private func complete(_ original: RestoreRequest) async throws {

@@ -153,7 +153,9 @@ final class DurableWorkload: SimulationComponent, SimulatedFeature, NodeObserver
         let missing = prefix.partitions.map(\.keyspaceName).filter {
             image.keyspace(named: $0) == nil
         }
-        for name in missing { propose(.placedKeyspaceCreated(name, PlacementPolicy(replicas: 3))) }
+        for name in missing {
+            cluster.propose(.placedKeyspaceCreated(name, PlacementPolicy(replicas: 3)))
+        }
         guard missing.isEmpty else { return }
         for partition in partitions { placements[partition.group] = partition.replicas.sorted() }
         let rule = """
@@ -214,7 +216,7 @@ final class DurableWorkload: SimulationComponent, SimulatedFeature, NodeObserver
                 from: partition.replicas,
                 to: targets
             )
-            propose(.movesStarted([move]))
+            cluster.propose(.movesStarted([move]))
         case .transfer: transfer(partition, from: leader)
         case .kill:
             // The node returns soon, so it need not leave a majority.
@@ -259,12 +261,6 @@ final class DurableWorkload: SimulationComponent, SimulatedFeature, NodeObserver
         leader.process?.owner(of: group).call {
             $0.transferLeadership(of: group, to: successor, for: DirectCaller.anonymous.waiter())
         }
-    }
-
-    private func propose(_ record: ClusterRecord) {
-        guard let leader = cluster.leader(of: .control), leader.isAwake(at: now) else { return }
-        log("node \(leader.id) proposes \(record)")
-        leader.process?.home.call { $0.propose(record) }
     }
 
     private func collectionID(in metadata: [UInt8]) throws(Violation) -> [UInt8] {

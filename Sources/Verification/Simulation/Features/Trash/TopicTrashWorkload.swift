@@ -81,8 +81,7 @@ final class TopicTrashWorkload: SimulationComponent, SimulatedFeature {
     }
 
     private func propose(_ change: TrashChange, on node: SimulatedNode) {
-        log("node \(node.id) proposes \(change)")
-        node.process?.home.call { $0.propose(.trashChanged(change)) }
+        network.cluster.propose(.trashChanged(change), on: node)
     }
 
     private func produce(to index: Int, _ record: TopicRecord) {

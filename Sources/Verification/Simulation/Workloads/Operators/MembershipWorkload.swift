@@ -52,8 +52,7 @@ final class MembershipWorkload: SimulationComponent, Workload {
         let change =
             image.controlVoterLimit == ControlVoters.countMax
             ? ClusterConfigChange(removed: [raised.name]) : ClusterConfigChange(settings: [raised])
-        log("node \(node.id) proposes \(change)")
-        node.process?.home.call { $0.propose(.clusterConfigured(change)) }
+        cluster.propose(.clusterConfigured(change), on: node)
     }
 
     private func request(_ change: ClusterRecord, on node: SimulatedNode) {
@@ -62,8 +61,7 @@ final class MembershipWorkload: SimulationComponent, Workload {
         if options.proposesMemberChanges, faultRandom.happens(permille: 500),
             host.budget.keepsStartedMember(after: change)
         {
-            log("node \(node.id) proposes \(change)")
-            node.process?.home.call { $0.propose(change) }
+            cluster.propose(change, on: node)
         } else {
             send(change, to: node)
         }

@@ -46,7 +46,7 @@ final class PlacementWorkload: SimulationComponent, Workload {
         switch random.below(20) {
         case 0...6: addNode(to: image)
         case 7...8: remove(member, from: image)
-        case 9...10: propose(.memberDrained(member, !image.isDrained(member)))
+        case 9...10: cluster.propose(.memberDrained(member, !image.isDrained(member)))
         case 11: configure(isPaused: random.happens(permille: 300))
         case 12: changeReplicationFactor()
         case 13...14: changeKeyspacePolicy()
@@ -61,7 +61,7 @@ final class PlacementWorkload: SimulationComponent, Workload {
             image.member($0.id) == nil && !image.isRemoved($0.id) && !$0.isDecommissioned
         }
         guard let spare else { return }
-        propose(.memberAdded(MemberRecord(id: spare.id, peerURLs: [spare.peerURL])))
+        cluster.propose(.memberAdded(MemberRecord(id: spare.id, peerURLs: [spare.peerURL])))
     }
 
     /// Keeps three working nodes, and removes lost members before any other.
@@ -71,7 +71,7 @@ final class PlacementWorkload: SimulationComponent, Workload {
         guard !lost.isEmpty || working.count > 3 else { return }
         let leaving = lost.first { !image.isLeaving($0) } ?? lost.first ?? member
         removals.append(leaving)
-        propose(.memberRemoval(leaving, .begin))
+        cluster.propose(.memberRemoval(leaving, .begin))
     }
 
     private func isConfigured(_ image: MetadataImage) -> Bool {
@@ -80,13 +80,15 @@ final class PlacementWorkload: SimulationComponent, Workload {
 
     private func configure(isPaused: Bool) {
         let pause = TopicSetting(name: BalancerSettings.enableSetting, value: "\(!isPaused)")
-        propose(.clusterConfigured(ClusterConfigChange(settings: settings + [pause])))
+        cluster.propose(.clusterConfigured(ClusterConfigChange(settings: settings + [pause])))
     }
 
     private func changeReplicationFactor() {
         let factor = random.pick(["2", "3", "5", PlacementPolicy.automaticReplicas])
         let setting = TopicSetting(name: PlacementPolicy.replicasSetting, value: factor)
-        propose(.topicConfigured(topic: SimulatedTopic.name, settings: [setting], removed: []))
+        cluster.propose(
+            .topicConfigured(topic: SimulatedTopic.name, settings: [setting], removed: [])
+        )
     }
 
     private func changeKeyspacePolicy() {
@@ -95,13 +97,7 @@ final class PlacementWorkload: SimulationComponent, Workload {
             regions: random.pick([[], ["east"]]),
             leaderRegion: random.pick([nil, "east", "west"])
         )
-        propose(.keyspacePolicySet(ObservedKeyspace.secondName, policy))
-    }
-
-    private func propose(_ record: ClusterRecord) {
-        guard let leader = cluster.leader(of: .control), leader.isAwake(at: now) else { return }
-        log("node \(leader.id) proposes \(record)")
-        leader.process?.home.call { $0.propose(record) }
+        cluster.propose(.keyspacePolicySet(ObservedKeyspace.secondName, policy))
     }
 
     private func decommissionRemovedNodes() {

@@ -52,9 +52,5 @@ final class TenancyWorkload: SimulationComponent, Workload {
         }
     }
 
-    private func propose(_ change: TenancyChange) {
-        guard let leader = cluster.leader(of: .control), leader.isAwake(at: now) else { return }
-        log("node \(leader.id) proposes \(change)")
-        leader.process?.home.call { $0.propose(.tenancyChanged(change)) }
-    }
+    private func propose(_ change: TenancyChange) { cluster.propose(.tenancyChanged(change)) }
 }

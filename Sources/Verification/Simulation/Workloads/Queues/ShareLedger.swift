@@ -86,7 +86,7 @@ final class ShareLedger: SimulationComponent {
                 {
                     let isSkipped =
                         options.streams.queue?.isolation == .readCommitted
-                        && isAborted(batch, source)
+                        && source.log.isAborted(batch)
                     let isExcused = isSkipped || mayBeGone(record, of: batch, in: source)
                     try self[index].checkFinished(record.offset, isExcused: isExcused)
                 }
@@ -109,13 +109,6 @@ final class ShareLedger: SimulationComponent {
         }
     }
 
-    private func isAborted(_ batch: ObservedBatch, _ source: ObservedPartition) -> Bool {
-        guard case .records(let transaction, _, isTransactional: true) = batch.content else {
-            return false
-        }
-        return source.log.verdict(on: transaction) == false
-    }
-
     /// Whether a client has deleted the record, or compaction may have removed it.
     private func mayBeGone(
         _ record: ObservedRecord,
@@ -124,7 +117,7 @@ final class ShareLedger: SimulationComponent {
     ) -> Bool {
         if record.offset < source.latest?.partition.logStartOffset ?? .zero { return true }
         guard record.offset < source.compactionBounds(at: now).end else { return false }
-        return record.isTombstone || isAborted(batch, source)
+        return record.isTombstone || source.log.isAborted(batch)
             || source.log.batches.contains { later in
                 later.records.contains { $0.key == record.key && $0.offset > record.offset }
             }

@@ -72,10 +72,7 @@ final class TenantsWorkload: SimulationComponent, Workload, TurnObserver {
                 records = [.trashChanged(.deleted(deletion))]
             }
         }
-        for record in records {
-            log("node \(leader.id) proposes \(record)")
-            leader.process?.home.call { $0.propose(record) }
-        }
+        for record in records { network.cluster.propose(record, on: leader) }
     }
 
     private func missingRecords(in image: MetadataImage) -> [ClusterRecord] {
