@@ -9,15 +9,8 @@ import Testing
 
 /// A session against a server that answers when it is told to.
 struct LoadSessionTests {
-    private static func plan(outstanding: Int) -> LoadPlan {
-        var plan = LoadPlan(endpoints: [])
-        plan.outstanding = outstanding
-        return plan
-    }
-
     @Test func aClosedLoopKeepsItsPlacesBusyUntilTheCountIsReached() throws {
-        let pair = try Pair(Self.plan(outstanding: 4))
-        pair.session.runClosed(count: 10, until: .max)
+        let pair = try Pair(outstanding: 4, count: 10)
         var rounds: [Int] = []
         while !pair.hasEnded {
             try pair.pass()
@@ -26,40 +19,31 @@ struct LoadSessionTests {
             try pair.pass()
         }
         #expect(rounds == [4, 4, 2])
-        #expect(pair.session.report.answered == 10)
-        #expect(pair.session.report.latency.count == 10)
-        #expect(pair.session.report.errors == 0)
+        #expect(pair.report?.completed == 10)
+        #expect(pair.report?.latency.count == 10)
+        #expect(pair.report?.errors == 0)
     }
 
     @Test func whatIsRefusedIsCountedByItsCode() throws {
-        let pair = try Pair(Self.plan(outstanding: 3))
-        pair.session.runClosed(count: 3, until: .max)
+        let pair = try Pair(outstanding: 3, count: 3)
         try pair.pass()
         pair.server.answerAll(.unavailable)
         try pair.pass()
         #expect(pair.hasEnded)
-        #expect(pair.session.report.refused == [14: 3])
-        #expect(pair.session.report.answered == 0)
+        #expect(pair.report?.refused == ["14": 3])
+        #expect(pair.report?.completed == 0)
     }
 
     @Test func anAnswerWithoutWhatWasAskedForIsNone() throws {
-        var plan = Self.plan(outstanding: 1)
-        plan.operation = .range
-        let pair = try Pair(plan)
-        pair.session.runClosed(count: 1, until: .max)
+        let pair = try Pair(.get, outstanding: 1, count: 1)
         try pair.pass()
         pair.server.answerAll(.ok)
         try pair.pass()
-        #expect(pair.session.report.refused == [15: 1])
+        #expect(pair.report?.refused == ["15": 1])
     }
 
     @Test func inAnOpenLoopLatenciesCountFromTheTimeThatWasMeant() throws {
-        let pair = try Pair(Self.plan(outstanding: 1))
-        let early = LoadSession.uptime - 5_000_000_000
-        pair.session.offer(at: early)
-        pair.session.offer(at: early)
-        pair.session.flush()
-        pair.session.finish()
+        let pair = try Pair(outstanding: 1, count: 2, rate: 1_000, lateBy: 5_001_000_000)
         for _ in 0..<2 {
             #expect(!pair.hasEnded)
             try pair.pass()
@@ -68,17 +52,16 @@ struct LoadSessionTests {
             try pair.pass()
         }
         #expect(pair.hasEnded)
-        #expect(pair.session.report.answered == 2)
-        #expect(pair.session.report.latency.quantile(0.01) >= 5_000_000_000)
+        #expect(pair.report?.completed == 2)
+        #expect(pair.report?.latency.quantile(0.01) ?? 0 >= 5_000_000_000)
     }
 
     @Test func whatALostConnectionLeavesIsNotAnswered() throws {
-        let pair = try Pair(Self.plan(outstanding: 2))
-        pair.session.runClosed(count: 7, until: .max)
+        let pair = try Pair(outstanding: 2, count: 7)
         try pair.pass()
         _ = try pair.channel.finish(acceptAlreadyClosed: true)
         #expect(pair.hasEnded)
-        #expect(pair.session.report.unanswered == 7)
+        #expect(pair.report?.unanswered == 7)
     }
 }
 
@@ -86,18 +69,31 @@ struct LoadSessionTests {
 private final class Pair {
     let channel = EmbeddedChannel()
     let server = Server()
-    let session: LoadSession
-    private let end: Flag
+    private(set) var report: LoadReport?
 
-    var hasEnded: Bool { end.isSet }
+    var hasEnded: Bool { report != nil }
 
-    init(_ plan: LoadPlan) throws {
-        let end = Flag()
-        self.end = end
-        session = LoadSession(plan, connection: 0, authority: "test") { end.isSet = true }
+    init(
+        _ operation: Workload.Operation = .put,
+        outstanding: Int,
+        count: Int,
+        rate: Double? = nil,
+        lateBy delay: UInt64 = 0
+    ) throws {
+        var load = KVLoad([], keyspace: nil, ClientAccess())
+        load.workload = Workload(
+            count: count,
+            rate: rate,
+            isEvenlySpaced: true,
+            weights: [operation: 1]
+        )
+        load.outstanding = outstanding
+        let session = LoadSession(load, load.template, authority: "test", LoadSession.Progress())
         try channel.pipeline.syncOperations.addHandler(session)
         try channel.connect(to: SocketAddress(ipAddress: "127.0.0.1", port: 1)).wait()
         try pass()
+        session.run(LoadLoop(load.workload, start: Uptime.now - delay), on: channel.eventLoop)
+            .assumeIsolated().whenSuccess { self.report = $0 }
     }
 
     /// Carries bytes both ways until neither side has any.
@@ -116,8 +112,6 @@ private final class Pair {
             }
         }
     }
-
-    private final class Flag { var isSet = false }
 }
 
 private final class Server: HTTP2EventSink {

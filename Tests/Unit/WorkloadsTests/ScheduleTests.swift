@@ -48,9 +48,11 @@ struct ScheduleTests {
         }
     }
 
-    @Test func burstsEndEachPeriod() {
+    @Test func burstsEndEachPeriod() throws {
         let bursts = Workload.Bursts(rate: 5_000, period: 4, length: 1)
-        var schedule = ArrivalSchedule(rate: 1_000, bursts: bursts, seed: 1)
+        var schedule = try #require(
+            ArrivalSchedule(Workload(rate: 1_000, bursts: bursts), share: .init())
+        )
         var perSecond = [Double](repeating: 0, count: 8)
         var last = 0.0
         while case let time = schedule.next(), time < 8 {
@@ -66,9 +68,10 @@ struct ScheduleTests {
     @Test func theMixFollowsTheWeights() {
         let topics = [Workload.Topic(name: "a", weight: 3), Workload.Topic(name: "b")]
         var mix = RequestMix(
-            Workload(weights: [.put: 1, .get: 0, .txn: 1, .produce: 2], topics: topics)
+            Workload(weights: [.put: 1, .get: 0, .txn: 1, .produce: 2], topics: topics),
+            share: .init()
         )
-        let requests = (0..<20_000).map { _ in mix.next() }
+        let requests = (0..<20_000).map { _ in mix.next(intended: 0) }
         #expect(!requests.contains { $0.operation == .get })
         #expect(abs(requests.count { $0.operation == .put } - 5_000) < 250)
         #expect(abs(requests.count { $0.operation == .produce && $0.topic == 1 } - 2_500) < 200)
@@ -78,16 +81,11 @@ struct ScheduleTests {
     @Test func aStalledServerDelaysEveryOperationThatWasDue() async throws {
         let workload = Workload(seconds: 0.1, rate: 500, concurrency: 1, weights: [.put: 1])
         let recorder = Recorder()
-        let stallsUntil = recorder.now + 300_000_000
+        let stallsUntil = Uptime.now + 300_000_000
         let intendedTimes = Times()
-        let driver = RequestDriver(
-            workload: workload,
-            recorder: recorder,
-            stop: StopFlag(),
-            timeoutSeconds: 3_600
-        ) { _, _, intended in
-            intendedTimes.all.withLock { $0.append(intended) }
-            while recorder.now < stallsUntil { _ = await Failover.pause() }
+        let driver = RequestDriver(workload, recorder, timeoutSeconds: 3_600) { request in
+            intendedTimes.all.withLock { $0.append(request.intended) }
+            while Uptime.now < stallsUntil { _ = await Failover.pause() }
         }
         #expect(await driver.run() == 0)
         let puts = try #require(recorder.state.withLock { $0.operations[.put] })
@@ -99,14 +97,10 @@ struct ScheduleTests {
     @Test func transientFailuresAreRetriedAndOthersCounted() async throws {
         let recorder = Recorder()
         let attempts = Times()
-        let driver = RequestDriver(
-            workload: Workload(seconds: 0.02, rate: 500, concurrency: 1, weights: [.put: 1]),
-            recorder: recorder,
-            stop: StopFlag(),
-            timeoutSeconds: 3_600
-        ) { _, _, intended in
+        let workload = Workload(seconds: 0.02, rate: 500, concurrency: 1, weights: [.put: 1])
+        let driver = RequestDriver(workload, recorder, timeoutSeconds: 3_600) { request in
             let attempt = attempts.all.withLock {
-                $0.append(intended)
+                $0.append(request.intended)
                 return $0.count
             }
             if attempt == 1 { throw ClientError.connectionLost }
@@ -117,6 +111,16 @@ struct ScheduleTests {
         #expect(puts.retries == 1)
         #expect(puts.failures == ["denied": 1])
         #expect(puts.completed == attempts.all.withLock { $0.count } - 2)
+    }
+
+    @Test func aCountedLoadGivesUpOnALostCluster() async {
+        let recorder = Recorder()
+        let workload = Workload(count: 1_000, concurrency: 1, weights: [.put: 1])
+        let driver = RequestDriver(workload, recorder, timeoutSeconds: 1) { _ in
+            throw ClientError.connectionLost
+        }
+        #expect(await driver.run() == 999)
+        #expect(recorder.state.withLock { $0.operations[.put]?.errors } == 1)
     }
 }
 

@@ -34,14 +34,16 @@ extension Bench {
         return number
     }
 
-    /// When a run ends: after a number of requests or records, or after a duration.
-    static func end(
+    /// Makes a workload end after a number of requests or records, or after a duration.
+    static func setEnd(
+        of workload: inout Workload,
         _ count: Int?,
         _ duration: Double?,
         countByDefault: Int
-    ) throws(CLIError) -> LoadPlan.End {
+    ) throws(CLIError) {
         guard let duration else {
-            return .count(try within(1...countMax, count ?? countByDefault, "--count"))
+            workload.count = try within(1...countMax, count ?? countByDefault, "--count")
+            return
         }
         guard count == nil else {
             throw CLIError(
@@ -50,10 +52,8 @@ extension Bench {
                 fix: "--duration \(duration)"
             )
         }
-        let seconds = try within(0.001...durationMax, duration, "--duration")
-        return .nanoseconds(UInt64(seconds * 1e9))
+        workload.seconds = try within(WorkloadLimits.seconds, duration, "--duration")
     }
 
     private static let countMax = 1_000_000_000
-    private static let durationMax = 86_400.0
 }

@@ -8,6 +8,12 @@ import MartletNodeSettings
 import MartletWorkloads
 
 struct BenchKV: AsyncParsableCommand {
+    enum Operation: String, CaseIterable {
+        case put, range
+        case rangeSerializable = "range-serializable"
+        case txn
+    }
+
     static let configuration = CommandConfiguration(
         commandName: "kv",
         abstract: "Benchmark single-key puts, reads or transactions.",
@@ -23,7 +29,7 @@ struct BenchKV: AsyncParsableCommand {
     )
 
     @Option(help: "put, range, range-serializable or txn.", transform: operation)
-    var op = LoadPlan.Operation.put
+    var op = Operation.put
 
     @Option(
         name: [.customLong("connections"), .customLong("clients")],
@@ -80,18 +86,16 @@ struct BenchKV: AsyncParsableCommand {
         Bench.warnOfDevelopmentBuild()
         let target = try etcd.target(.keyspace)
         try await target.connection.locate()
-        var plan = try plan(for: target)
+        var load = try load(for: target)
         do {
-            plan.token = try await logIn(to: target)
+            load.token = try await logIn(to: target)
             if prepare {
-                try await Progress.during("writing every key") { try await writeAllKeys(of: plan) }
+                try await Progress.during("writing every key") { try await writeAllKeys(of: load) }
                 // A token lasts only a few minutes.
-                plan.token = try await logIn(to: target)
+                load.token = try await logIn(to: target)
             }
-            let report = try await Progress.during("running the benchmark") {
-                try await LoadGenerator.run(plan)
-            }
-            let summary = BenchReport(plan: plan, report: report)
+            let report = try await Progress.during("running the benchmark") { try await load.run() }
+            let summary = BenchReport(options: self, report: report)
             summary.value.show(as: output.format) { print(summary.text) }
             if report.errors > 0 { throw ExitCode.failure }
         } catch let error as ClientError {
@@ -104,7 +108,7 @@ struct BenchKV: AsyncParsableCommand {
         try await target.withClient(at: target.connection.addresses) { client in
             if let user = target.connection.access.user { return try await client.token(of: user) }
             do throws(ClientError) {
-                let probe = RangeRequest(key: "bench/", serializable: true)
+                let probe = RangeRequest(key: ByteSlice(KVLoad.keyPrefix), serializable: true)
                 let _: RangeResponse = try await client.call(.range, probe)
             } catch {
                 // Any other rejection is counted with the benchmark's own requests.
@@ -116,46 +120,47 @@ struct BenchKV: AsyncParsableCommand {
         }
     }
 
-    private static func operation(_ name: String) throws -> LoadPlan.Operation {
-        guard let operation = LoadPlan.Operation(rawValue: name) else {
-            let names = LoadPlan.Operation.allCases.map(\.rawValue).joined(separator: ", ")
+    private static func operation(_ name: String) throws -> Operation {
+        guard let operation = Operation(rawValue: name) else {
+            let names = Operation.allCases.map(\.rawValue).joined(separator: ", ")
             throw ValidationError("expected one of \(names)")
         }
         return operation
     }
 
-    private func plan(for target: EtcdTarget) throws(CLIError) -> LoadPlan {
-        var plan = LoadPlan(endpoints: target.connection.addresses)
-        plan.access = target.connection.access
-        plan.keyspaceName = target.keyspace
-        plan.operation = op
-        plan.connections = try Bench.within(1...Self.connectionsMax, connections, "--connections")
-        plan.outstanding = try Bench.within(1...Self.outstandingMax, outstanding, "--outstanding")
-        plan.threads = try Bench.within(1...Self.threadsMax, threads, "--threads")
-        plan.keySpace = try Bench.within(1...Self.keySpaceMax, keySpace, "--key-space")
-        plan.keyBytes = try Bench.within(Self.keyBytes, keyBytes, "--key-bytes")
-        plan.valueBytes = try Bench.within(0...Self.valueBytesMax, valueBytes, "--value-bytes")
-        plan.isRandom = random
-        plan.seed = seed
-        plan.rate = try rate.map { (rate) throws(CLIError) in
-            try Bench.within(0.001...Self.rateMax, rate, "--rate")
-        }
-        plan.end = try Bench.end(count, duration, countByDefault: 10_000)
-        return plan
+    private func load(for target: EtcdTarget) throws(CLIError) -> KVLoad {
+        let connection = target.connection
+        var load = KVLoad(connection.addresses, keyspace: target.keyspace, connection.access)
+        var workload = load.workload
+        workload.weights = [op == .put ? .put : op == .txn ? .txn : .get: 1]
+        workload.keys.isSerializable = op == .rangeSerializable
+        workload.connections = try Bench.within(Self.connections, connections, "--connections")
+        load.outstanding = try Bench.within(Self.outstanding, outstanding, "--outstanding")
+        load.threads = try Bench.within(Self.threads, threads, "--threads")
+        workload.keys.count = try Bench.within(WorkloadLimits.keyCount, keySpace, "--key-space")
+        workload.keys.keyBytes = try Bench.within(Self.keyBytes, keyBytes, "--key-bytes")
+        let size = try Bench.within(WorkloadLimits.valueBytes, valueBytes, "--value-bytes")
+        workload.keys.valueBytes = size...size
+        workload.keys.distribution = random ? .uniform : .sequential
+        workload.seed = seed
+        if let rate { workload.rate = try Bench.within(WorkloadLimits.rate, rate, "--rate") }
+        try Bench.setEnd(of: &workload, count, duration, countByDefault: 10_000)
+        load.workload = workload
+        return load
     }
 
-    private func writeAllKeys(of plan: LoadPlan) async throws {
-        var writing = plan
-        writing.operation = .put
-        writing.isRandom = false
-        writing.rate = nil
-        writing.end = .count(plan.keySpace)
-        writing.outstanding = max(plan.outstanding, Self.preparingOutstanding / plan.connections)
-        let report = try await LoadGenerator.run(writing)
+    private func writeAllKeys(of load: KVLoad) async throws {
+        var writing = load
+        writing.workload.weights = [.put: 1]
+        writing.workload.keys.distribution = .sequential
+        writing.workload.rate = nil
+        writing.workload.count = keySpace
+        writing.outstanding = max(outstanding, Self.preparingOutstanding / connections)
+        let report = try await writing.run()
         guard report.errors == 0 else {
             throw ClientError.refused(
-                code: report.refused.keys.min() ?? 4,
-                "\(report.errors) of \(plan.keySpace) keys could not be written"
+                code: report.refused.keys.compactMap { Int($0) }.min() ?? 4,
+                "\(report.errors) of \(keySpace) keys could not be written"
             )
         }
     }
@@ -163,13 +168,10 @@ struct BenchKV: AsyncParsableCommand {
 
 /// The limits of one load generator process.
 extension BenchKV {
-    private static let connectionsMax = 10_000
-    private static let outstandingMax = 100_000
-    private static let threadsMax = 64
-    private static let keySpaceMax = 1_000_000_000
+    private static let connections = 1...10_000
+    private static let outstanding = 1...100_000
+    private static let threads = 1...64
     private static let keyBytes = 16...1_024
-    private static let valueBytesMax = 1 << 20
-    private static let rateMax = 10_000_000.0
 
     /// Puts in flight over all connections during `--prepare`.
     private static let preparingOutstanding = 256

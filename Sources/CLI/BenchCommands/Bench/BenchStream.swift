@@ -6,6 +6,8 @@ import MartletStreams
 import MartletWorkloads
 
 struct BenchStream: AsyncParsableCommand {
+    enum Operation: String { case produce, consume }
+
     static let configuration = CommandConfiguration(
         commandName: "stream",
         abstract: "Benchmark producing to a topic, or consuming all of it.",
@@ -24,7 +26,7 @@ struct BenchStream: AsyncParsableCommand {
     var topic: String
 
     @Option(help: "produce or consume.", transform: operation)
-    var op = StreamLoadPlan.Operation.produce
+    var op = Operation.produce
 
     @Option(help: "The number of connections, with at least one to each partition leader.")
     var connections = 1
@@ -53,8 +55,8 @@ struct BenchStream: AsyncParsableCommand {
     @OptionGroup var output: OutputOptions
     @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
-    private static func operation(_ name: String) throws -> StreamLoadPlan.Operation {
-        guard let operation = StreamLoadPlan.Operation(rawValue: name) else {
+    private static func operation(_ name: String) throws -> Operation {
+        guard let operation = Operation(rawValue: name) else {
             throw ValidationError("expected produce or consume")
         }
         return operation
@@ -62,76 +64,54 @@ struct BenchStream: AsyncParsableCommand {
 
     func run() async throws {
         Bench.warnOfDevelopmentBuild()
-        try await kafka.withConnection { _, connection in
+        try await kafka.withConnection { client, _ in
+            let load = try load(with: client)
             let report = try await Progress.during("running the benchmark") {
-                try await StreamLoad.run(try plan(for: connection))
+                op == .produce ? try await load.produce() : try await load.consume()
             }
             value(report).show(as: output.format) { print(text(report)) }
             if report.errors > 0 { throw ExitCode.failure }
         }
     }
 
-    private func plan(for connection: Connection) throws(CLIError) -> StreamLoadPlan {
-        var plan = StreamLoadPlan(
-            endpoints: connection.addresses,
-            connection.access,
-            topic: topic,
-            timestamp: UTCTime.now
-        )
-        plan.operation = op
-        plan.connections = try Bench.within(1...1_000, connections, "--connections")
-        plan.outstanding = try Bench.within(1...1_000, outstanding, "--outstanding")
-        plan.recordBytes = try Bench.within(0...1_000_000, recordBytes, "--record-bytes")
-        plan.recordsPerBatch = try Bench.within(1...100_000, batchRecords, "--batch-records")
+    private func load(with client: KafkaClient) throws(CLIError) -> StreamLoad {
+        var load = StreamLoad(topic: topic, client)
+        load.workload.connections = try Bench.within(1...1_000, connections, "--connections")
+        load.workload.concurrency = try Bench.within(1...1_000, outstanding, "--outstanding")
+        let size = try Bench.within(0...1_000_000, recordBytes, "--record-bytes")
+        load.topic.valueBytes = size...size
+        load.topic.batchRecords = try Bench.within(1...100_000, batchRecords, "--batch-records")
         let batchBytes = recordBytes * batchRecords
         _ = try Bench.within(
             0...RecordLimits.batchBytesMax,
             batchBytes,
             "--record-bytes × --batch-records"
         )
-        plan.end = try Bench.end(count, duration, countByDefault: 100_000)
-        return plan
+        try Bench.setEnd(of: &load.workload, count, duration, countByDefault: 100_000)
+        load.workload.count = load.workload.count.map { ($0 + batchRecords - 1) / batchRecords }
+        return load
     }
 
-    private func value(_ report: StreamLoadReport) -> OutputValue {
-        let latency = report.latency
-        return [
-            "operation": .text(op.rawValue), "records": .number(Int64(report.records)),
-            "bytes": .number(Int64(report.bytes)), "errors": .number(Int64(report.errors)),
-            "refused": .fields(
-                refused(report).map { OutputValue.Field(name: $0, value: .number(Int64($1))) }
-            ),
-            "unanswered": .number(Int64(report.unanswered)),
-            "seconds": .decimal(report.seconds),
-            "records_per_second": .decimal(Double(report.records) / report.seconds),
+    private func value(_ report: LoadReport) -> OutputValue {
+        [
+            "operation": .text(op.rawValue), "records": .integer(report.completed),
+            "bytes": .integer(report.bytes), "errors": .integer(report.errors),
+            "refused": .counts(report.refused), "unanswered": .integer(report.unanswered),
+            "seconds": .decimal(report.seconds), "records_per_second": .decimal(report.throughput),
             "megabytes_per_second": .decimal(Double(report.bytes) / report.seconds / 1e6),
-            "latency_ms": [
-                "p50": .decimal(Double(latency.quantile(0.5)) / 1e6),
-                "p99": .decimal(Double(latency.quantile(0.99)) / 1e6),
-                "p99_9": .decimal(Double(latency.quantile(0.999)) / 1e6),
-                "max": .decimal(Double(latency.max) / 1e6),
-            ],
+            "latency_ms": report.latency.value,
         ]
     }
 
-    private func refused(_ report: StreamLoadReport) -> [(String, Int)] {
-        report.refused.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
-    }
-
-    private func text(_ report: StreamLoadReport) -> String {
-        func milliseconds(_ part: Double) -> String {
-            NumberText.decimal(Double(report.latency.quantile(part)) / 1e6, 3)
-        }
+    private func text(_ report: LoadReport) -> String {
         let megabytes = Double(report.bytes) / report.seconds / 1e6
-        let records = Double(report.records) / report.seconds
-        let unanswered = report.unanswered > 0 ? [("no response", report.unanswered)] : []
-        let retried = (refused(report) + unanswered).map { "\n  \($1) × \($0)" }
-        return """
-            \(op.rawValue): \(report.records) records in \(NumberText.decimal(report.seconds, 3)) s, \
-            \(report.errors) batches failed
-              \(NumberText.decimal(records, 0)) records/s, \(NumberText.decimal(megabytes, 1)) MB/s
-              request latency ms: p50 \(milliseconds(0.5))  p99 \(milliseconds(0.99))  \
-            p99.9 \(milliseconds(0.999))\(retried.joined())
-            """
+        let lines = [
+            "\(op.rawValue): \(report.completed) records in \(NumberText.decimal(report.seconds, 3)) s,"
+                + " \(report.errors) batches failed",
+            "  \(NumberText.decimal(report.throughput, 0)) records/s,"
+                + " \(NumberText.decimal(megabytes, 1)) MB/s",
+            "  request latency ms: \(report.latency.text)",
+        ]
+        return (lines + report.failureLines()).joined(separator: "\n")
     }
 }

@@ -5,8 +5,6 @@ import MartletWorkloads
 
 /// The result of `bench run`, whose JSON and YAML forms `BenchResult` reads.
 struct WorkloadResult {
-    private static let quantiles = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99_9", 0.999)]
-
     let file: String
     let source: String
     let workload: Workload
@@ -52,24 +50,17 @@ struct WorkloadResult {
     }
 
     private func value(of statistics: OperationStatistics) -> OutputValue {
-        let failures = statistics.failures.sorted { $0.key < $1.key }
-            .map { OutputValue.Field(name: $0.key, value: .integer($0.value)) }
-        return [
+        [
             "completed": .integer(statistics.completed),
             "throughput": .decimal(Double(statistics.completed) / report.seconds),
             "errors": .integer(statistics.errors), "retries": .integer(statistics.retries),
-            "failures": .fields(failures), "latency_ms": Self.value(of: statistics.latency),
+            "failures": .counts(statistics.failures),
+            "latency_ms": Self.value(of: statistics.latency),
         ]
     }
 
     private static func value(of latency: LatencyHistogram) -> OutputValue {
-        guard latency.count > 0 else { return .null }
-        let quantiles = quantiles.map { ($0, Double(latency.quantile($1))) }
-        return .fields(
-            (quantiles + [("max", Double(latency.max)), ("mean", latency.mean)]).map {
-                OutputValue.Field(name: $0, value: .decimal($1 / 1e6))
-            }
-        )
+        latency.count > 0 ? latency.value : .null
     }
 
     private static func value(of node: NodeMeter.Node) -> OutputValue {
@@ -131,8 +122,8 @@ struct WorkloadResult {
 
     private func row(of statistics: OperationStatistics) -> [String] {
         let latency = statistics.latency
-        let latencies = (Self.quantiles.map { latency.quantile($0.1) } + [latency.max]).map {
-            latency.count > 0 ? Units.number(Double($0) / 1e6) : "-"
+        let latencies = latency.milliseconds.filter { $0.name != "mean" }.map {
+            latency.count > 0 ? Units.number($0.value) : "-"
         }
         let throughput = Units.number(Double(statistics.completed) / report.seconds)
         return [

@@ -36,18 +36,22 @@ public enum Distribution: Sendable, Equatable {
 struct DistributionSampler {
     private let distribution: Distribution
     private let count: Int
-    private var position = 0
+    private let stride: Int
+    private var position: Int
 
-    init(_ distribution: Distribution, count: Int) {
+    /// Shares of a sequential distribution take the numbers in turn.
+    init(_ distribution: Distribution, count: Int, share: LoadLoop.Share = .init()) {
         self.distribution = distribution
         self.count = count
+        stride = share.count
+        position = share.index % count
     }
 
     mutating func next(using random: inout SeededRandom) -> Int {
         switch distribution {
         case .uniform: return Int.random(in: 0..<count, using: &random)
         case .sequential:
-            defer { position = (position + 1) % count }
+            defer { position = (position + stride) % count }
             return position
         case .zipfian(let exponent): return zipfian(exponent, &random)
         case .hotspot(let items, let operations):

@@ -65,9 +65,15 @@ public struct Workload: Sendable, Equatable {
 
     public var seconds = 30.0
 
+    /// Ends the load after this many operations, instead of after `seconds`; only presets set it.
+    public var count: Int?
+
     /// Operations per second outside bursts; nil for a closed loop.
     public var rate: Double?
     public var bursts: Bursts?
+
+    /// Whether operations arrive at even intervals, not as a Poisson process; only presets set it.
+    var isEvenlySpaced = false
 
     /// Connections per protocol; a Kafka connection has a socket for each node.
     public var connections = 3
@@ -132,9 +138,9 @@ public enum WorkloadLimits {
     public static let retentionSeconds = 1.0...315_360_000.0
     static let connections = 1...256
     static let concurrency = 1...100_000
-    static let keyCount = 1...1_000_000_000
+    public static let keyCount = 1...1_000_000_000
     static let keyBytes = 32...1_024
-    static let valueBytes = 0...1_048_576
+    public static let valueBytes = 0...1_048_576
     static let rangeLimit = 1...10_000
     static let watchers = 0...1_000
     static let topics = 100

@@ -1,125 +1,69 @@
-internal import MartletClientCore
-internal import NIOCore
+/// The load generator: it decides which operation of a workload starts next, and when the load ends.
+///
+/// In a closed loop an operation is always due, so the caller's concurrency sets the pace. In an open
+/// loop operations are due at scheduled times, whatever happens to earlier ones. One that the caller
+/// takes late keeps its intended time, so a stall shows in the latency of all that were due during it.
+///
+/// It has no clock and sends nothing. Times are nanoseconds on the caller's clock.
+struct LoadLoop {
+    /// One of several loops that divide a workload's rate, count and sequential keys.
+    struct Share {
+        var index = 0
+        var count = 1
 
-/// The sessions of one event loop, and in an open loop the times at which they are to send.
-final class LoadLoop {
-    private let plan: LoadPlan
-    private let loop: any EventLoop
-    private(set) var sessions: [LoadSession] = []
-    private var running = 0
-    private var whenEnded: EventLoopPromise<Void>?
+        func part(of total: Int) -> Int { total / count + (index < total % count ? 1 : 0) }
 
-    // An open loop's schedule.
-    private var begunAt: UInt64 = 0
-    private var interval: Double = 0
-    private var offered = 0
-    private var offerMax = Int.max
-    private var endsAt: UInt64 = .max
-
-    /// Waking up more often would cost more than the times would gain.
-    private static let pauseNanosecondsMin: UInt64 = 50_000
-
-    /// How often it is seen whether answers come.
-    private static let watchPause = TimeAmount.milliseconds(250)
-
-    init(_ plan: LoadPlan, on loop: any EventLoop) {
-        self.plan = plan
-        self.loop = loop
+        func seed(of workload: Workload) -> UInt64 { workload.seed &+ UInt64(index) }
     }
 
-    /// A session for one attempt at the connection of that number; on the loop.
-    func makeSession(connection: Int, authority: String) -> LoadSession {
-        let bound = NIOLoopBound(self, eventLoop: loop)
-        return LoadSession(plan, connection: connection, authority: authority) {
-            bound.value.sessionEnded()
-        }
+    let start: UInt64
+
+    /// `UInt64.max` if the workload ends after a count.
+    let end: UInt64
+
+    /// When the next operation is due; `start` in a closed loop.
+    private(set) var due: UInt64
+
+    private var mix: RequestMix
+    private var schedule: ArrivalSchedule?
+    private var left: Int
+    private let meanRate: Double
+
+    init(_ workload: Workload, share: Share = Share(), start: UInt64) {
+        self.start = start
+        end = workload.count == nil ? start + UInt64(workload.seconds * 1e9) : .max
+        due = start
+        mix = RequestMix(workload, share: share)
+        schedule = ArrivalSchedule(workload, share: share)
+        left = workload.count.map(share.part) ?? .max
+        meanRate = workload.meanRate / Double(share.count)
+        advance()
     }
 
-    /// Takes the session whose attempt succeeded; a host with several addresses has others.
-    func add(_ session: LoadSession) { sessions.append(session) }
+    /// Whether no more operations will start.
+    func isOver(at now: UInt64) -> Bool { left == 0 || intendedTime(at: now) >= end }
 
-    /// Runs this loop's part of the plan; the future succeeds when all is answered or given up.
-    func run(numbers: [Int]) -> EventLoopFuture<Void> {
-        let promise = loop.makePromise(of: Void.self)
-        whenEnded = promise
-        running = sessions.count
-        begunAt = LoadSession.uptime
-        if case .nanoseconds(let length) = plan.end { endsAt = begunAt + length }
-        if running == 0 { promise.succeed() }
-        watch(answeredSoFar: 0, since: begunAt)
-        if let rate = plan.rate {
-            interval = 1e9 * Double(plan.connections) / (rate * Double(max(1, running)))
-            offerMax = count(of: numbers)
-            pace()
-        } else {
-            for (session, number) in zip(sessions, numbers) {
-                session.runClosed(count: count(of: [number]), until: endsAt)
-            }
-        }
-        return promise.futureResult
+    func isDue(at now: UInt64) -> Bool { due <= now && !isOver(at: now) }
+
+    /// Takes the next operation, which must be due.
+    mutating func take(at now: UInt64) -> RequestMix.Request {
+        let request = mix.next(intended: intendedTime(at: now))
+        left -= 1
+        advance()
+        return request
     }
 
-    /// How many requests fall to the connections of these numbers.
-    private func count(of numbers: [Int]) -> Int {
-        guard case .count(let all) = plan.end else { return .max }
-        let (each, more) = all.quotientAndRemainder(dividingBy: plan.connections)
-        return numbers.reduce(0) { $0 + each + ($1 < more ? 1 : 0) }
+    /// Ends the loop early, and returns about how many of its operations will never start.
+    mutating func abandon(at now: UInt64) -> Int {
+        defer { left = 0 }
+        guard !isOver(at: now) else { return 0 }
+        guard end < .max else { return left }
+        return Int((Double(end - due) / 1e9 * meanRate).rounded(.up))
     }
 
-    /// Offers all that is due, and comes back when the next is.
-    private func pace() {
-        let now = LoadSession.uptime
-        var due = self.due(offered)
-        while due <= now, offered < offerMax, due < endsAt, !sessions.isEmpty {
-            sessions[offered % sessions.count].offer(at: due)
-            offered += 1
-            due = self.due(offered)
-        }
-        for session in sessions { session.flush() }
-        guard offered < offerMax, due < endsAt, running > 0 else {
-            for session in sessions { session.finish() }
-            return
-        }
-        let bound = NIOLoopBound(self, eventLoop: loop)
-        let next = max(due, now + Self.pauseNanosecondsMin)
-        loop.scheduleTask(deadline: .uptimeNanoseconds(next)) { bound.value.pace() }
-    }
+    private func intendedTime(at now: UInt64) -> UInt64 { schedule == nil ? now : due }
 
-    private func due(_ number: Int) -> UInt64 { begunAt + UInt64(Double(number) * interval) }
-
-    /// Gives up when answers are due and none has come for too long.
-    private func watch(answeredSoFar: Int, since: UInt64) {
-        guard running > 0 else { return }
-        let now = LoadSession.uptime
-        let answered = sessions.reduce(0) { $0 + $1.report.answered + $1.report.errors }
-        let isMoving = answered > answeredSoFar || !sessions.contains { $0.isWaiting }
-        let since = isMoving ? now : since
-        guard now - since < plan.patienceNanoseconds else {
-            for session in sessions { session.giveUp() }
-            return
-        }
-        let bound = NIOLoopBound(self, eventLoop: loop)
-        loop.scheduleTask(in: Self.watchPause) {
-            bound.value.watch(answeredSoFar: answered, since: since)
-        }
-    }
-
-    private func sessionEnded() {
-        running -= 1
-        guard running == 0 else { return }
-        whenEnded?.succeed()
-        whenEnded = nil
-    }
-
-    /// What all its sessions measured.
-    func report() -> LoadReport {
-        var report = LoadReport()
-        var last = begunAt
-        for session in sessions {
-            report.add(session.report)
-            last = max(last, session.lastAnswerAt)
-        }
-        report.seconds = Double(last - begunAt) / 1e9
-        return report
+    private mutating func advance() {
+        if let seconds = schedule?.next() { due = start + UInt64(seconds * 1e9) }
     }
 }

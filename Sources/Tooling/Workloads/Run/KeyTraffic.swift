@@ -12,8 +12,7 @@ struct KeyTraffic: Sendable {
     /// Keys per request of the clean-up, so that no request holds the keyspace for long.
     private static let deletionBatch: Int64 = 5_000
 
-    private let keys: Workload.Keys
-    private let prefix: String
+    private let requests: KeyRequests
     private let recorder: Recorder
     private let timeoutSeconds: Int64
     private let links: [CoordinationClient]
@@ -24,21 +23,15 @@ struct KeyTraffic: Sendable {
     /// `prefix` ends with a slash.
     init(_ workload: Workload, _ target: WorkloadTarget.Etcd, prefix: String, _ recorder: Recorder)
     {
-        keys = workload.keys
-        self.prefix = prefix
+        requests = KeyRequests(keys: workload.keys, prefix: prefix)
         self.recorder = recorder
         timeoutSeconds = target.access.timeoutSeconds
         links = (0..<workload.connections).map { target.makeClient(number: $0) }
         watchLinks = (0..<workload.keys.watchers).map { target.makeClient(number: $0) }
     }
 
-    private var prefixEnd: ByteSlice { ByteSlice(prefix.dropLast() + "0") }
-
-    private func key(_ number: Int) -> ByteSlice {
-        let digits = String(number)
-        let zeros = max(0, keys.keyBytes - prefix.utf8.count - digits.utf8.count)
-        return ByteSlice(prefix + String(repeating: "0", count: zeros) + digits)
-    }
+    private var keys: Workload.Keys { requests.keys }
+    private var prefixEnd: ByteSlice { ByteSlice(requests.prefix.dropLast() + "0") }
 
     /// Opens every connection; an unreachable cluster or a rejected login fails at once.
     func connect() async throws {
@@ -49,7 +42,7 @@ struct KeyTraffic: Sendable {
     func revision() async throws -> Int64 {
         let response: RangeResponse = try await call(
             .range,
-            RangeRequest(key: key(0), keysOnly: true)
+            RangeRequest(key: requests.key(0), keysOnly: true)
         )
         return response.header?.revision ?? 0
     }
@@ -61,13 +54,13 @@ struct KeyTraffic: Sendable {
     }
 
     func preload(until stop: StopFlag) async throws {
-        let value = Recorder.value(bytes: Int(keys.valueBytes.mean), stamp: 0)
+        let value = Recorder.value(bytes: Int(keys.valueBytes.mean))
         try await withThrowingTaskGroup(of: Void.self) { tasks in
             for first in 0..<min(keys.count, Self.preloadConcurrency) {
                 tasks.addTask {
                     for number in stride(from: first, to: keys.count, by: Self.preloadConcurrency) {
                         guard !stop.isSet else { return }
-                        let put = PutRequest(key: key(number), value: value)
+                        let put = PutRequest(key: requests.key(number), value: value)
                         let _: PutResponse = try await call(.put, put, link: first)
                     }
                 }
@@ -77,66 +70,27 @@ struct KeyTraffic: Sendable {
     }
 
     /// Makes one attempt at a request.
-    func send(_ request: RequestMix.Request, link: Int, intended: UInt64) async throws {
-        let changes = try await send(request, intended, links[link % links.count])
+    func send(_ request: RequestMix.Request) async throws {
+        let (method, message) = requests.request(
+            request.operation,
+            key: request.item,
+            value: Recorder.value(bytes: request.valueBytes, stamp: request.intended)
+        )
+        let client = links[request.number % links.count]
+        var changes = method == .range ? 0 : 1
+        if method == .deleteRange {
+            let response: DeleteRangeResponse = try await client.attempt(method, message)
+            changes = Int(response.deleted)
+        } else {
+            let _: IgnoredResponse = try await client.attempt(method, message)
+        }
         recorder.expect(changes * keys.watchers, .watch)
-    }
-
-    /// Returns the number of keys that changed.
-    private func send(
-        _ request: RequestMix.Request,
-        _ intended: UInt64,
-        _ client: CoordinationClient
-    ) async throws -> Int {
-        let key = key(request.item)
-        func put() -> PutRequest {
-            PutRequest(key: key, value: Recorder.value(bytes: request.valueBytes, stamp: intended))
-        }
-        switch request.operation {
-        case .put:
-            let _: PutResponse = try await client.attempt(.put, put())
-            return 1
-        case .get:
-            let get = RangeRequest(key: key, serializable: keys.isSerializable)
-            let _: RangeResponse = try await client.attempt(.range, get)
-            return 0
-        case .range:
-            let first = max(0, min(request.item, keys.count - keys.rangeLimit))
-            let range = RangeRequest(
-                key: self.key(first),
-                rangeEnd: self.key(min(keys.count, first + keys.rangeLimit)),
-                serializable: keys.isSerializable
-            )
-            let _: RangeResponse = try await client.attempt(.range, range)
-            return 0
-        case .delete:
-            let response: DeleteRangeResponse = try await client.attempt(
-                .deleteRange,
-                DeleteRangeRequest(key: key)
-            )
-            return Int(response.deleted)
-        case .txn:
-            // The shape of a compare-and-swap, with a condition that always holds.
-            let compare = Compare(
-                result: .less,
-                target: .mod,
-                key: key,
-                targetUnion: .modRevision(.max)
-            )
-            let txn = TxnRequest(
-                compare: [compare],
-                success: [RequestOp(request: .requestPut(put()))]
-            )
-            let _: TxnResponse = try await client.attempt(.txn, txn)
-            return 1
-        case .produce: preconditionFailure("TopicTraffic produces")
-        }
     }
 
     /// Watches the prefix until the task is cancelled.
     func watch(on link: CoordinationClient, after revision: Int64) async {
         let request = WatchCreateRequest(
-            key: ByteSlice(prefix),
+            key: ByteSlice(requests.prefix),
             rangeEnd: prefixEnd,
             startRevision: revision + 1
         )
@@ -148,7 +102,7 @@ struct KeyTraffic: Sendable {
     }
 
     func deleteAll() async throws {
-        let start = ByteSlice(prefix)
+        let start = ByteSlice(requests.prefix)
         while true {
             let page: RangeResponse = try await call(
                 .range,
@@ -179,4 +133,13 @@ struct KeyTraffic: Sendable {
             try await links[link % links.count].attempt(method, request)
         }
     }
+}
+
+/// A response that is not decoded.
+private struct IgnoredResponse: WireMessage {
+    init(decoding bytes: ByteSlice) {}
+
+    var encodedLength: Int { 0 }
+
+    func encode(into writer: inout ByteWriter) {}
 }

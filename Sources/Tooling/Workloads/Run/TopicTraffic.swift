@@ -39,15 +39,16 @@ struct TopicTraffic: Sendable {
 
     init(
         _ workload: Workload,
-        _ clients: [KafkaClient],
-        timeoutSeconds: Int64,
+        _ target: WorkloadTarget.Kafka,
         prefix: String,
         _ recorder: Recorder
     ) {
         topics = workload.topics
-        links = clients.map { KafkaLink($0) }
+        links = (0..<workload.connections).map { _ in
+            KafkaLink(KafkaClient(target.endpoints, target.access))
+        }
         self.recorder = recorder
-        patienceSeconds = 2 * timeoutSeconds
+        patienceSeconds = 2 * target.access.timeoutSeconds
         names = workload.topics.map { prefix + $0.name }
         groups = zip(workload.topics, names).flatMap { topic, name in
             (0..<topic.groups).map {
@@ -57,6 +58,15 @@ struct TopicTraffic: Sendable {
     }
 
     private var admin: KafkaClient { links[0].client }
+
+    /// Connects every client; an unreachable cluster or a rejected login fails at once.
+    func connect() async throws {
+        for link in links { _ = try await link.client.metadata(of: []) }
+    }
+
+    func close() async {
+        for link in links { await link.client.close() }
+    }
 
     /// Creates the topic with this index.
     func create(_ index: Int) async throws {
@@ -77,7 +87,7 @@ struct TopicTraffic: Sendable {
     }
 
     /// Waits until every partition has a leader that serves it, and connects to the leaders.
-    func connect() async throws {
+    func connectToLeaders() async throws {
         for name in names {
             try await Failover.retry(for: patienceSeconds) {
                 _ = try await admin.partitions.offsets(of: .end, in: name)
@@ -89,16 +99,11 @@ struct TopicTraffic: Sendable {
     }
 
     /// Makes one attempt at a request.
-    func send(_ request: RequestMix.Request, link: Int, intended: UInt64) async throws {
+    func send(_ request: RequestMix.Request) async throws {
         let topic = topics[request.topic]
-        let value = Recorder.value(bytes: request.valueBytes, stamp: intended)
-        let timestamp = WallClock.now
-        var builder = BatchBuilder()
-        for _ in 0..<topic.batchRecords {
-            builder.add(key: nil, value: value, timestamp: timestamp)
-        }
-        try await links[link % links.count]
-            .produce(builder.batch, to: names[request.topic], partition: request.item)
+        let value = Recorder.value(bytes: request.valueBytes, stamp: request.intended)
+        try await links[request.number % links.count]
+            .produce(topic.batch(of: value), to: names[request.topic], partition: request.item)
         recorder.expect(topic.batchRecords * topic.groups, .consume)
     }
 

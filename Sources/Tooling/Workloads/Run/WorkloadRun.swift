@@ -65,40 +65,20 @@ public struct WorkloadRun: Sendable {
         observer.step("connecting")
         let etcd = workload.usesKeys ? await target.etcd?.preferringReachable() : nil
         let keys = etcd.map { KeyTraffic(workload, $0, prefix: keyPrefix, recorder) }
+        defer { keys?.close() }
+        try await keys?.connect()
+        _ = try await keys?.revision()
+        let kafka = workload.topics.isEmpty ? nil : await target.kafka?.preferringReachable()
+        let topics = kafka.map { TopicTraffic(workload, $0, prefix: topicPrefix, recorder) }
         do {
-            try await keys?.connect()
-            _ = try await keys?.revision()
-            let kafka = workload.topics.isEmpty ? nil : await target.kafka?.preferringReachable()
-            let report = try await connect(kafka, [], keys, observer)
-            keys?.close()
+            try await topics?.connect()
+            let report = try await run(keys, topics, observer)
+            await topics?.close()
             return report
         } catch {
-            keys?.close()
+            await topics?.close()
             throw error
         }
-    }
-
-    /// Opens one more client, each of which is scoped, until there are enough to run.
-    private func connect(
-        _ kafka: WorkloadTarget.Kafka?,
-        _ clients: [KafkaClient],
-        _ keys: KeyTraffic?,
-        _ observer: some WorkloadObserver
-    ) async throws -> WorkloadReport {
-        guard let kafka else { return try await run(keys, nil, observer) }
-        guard clients.count == workload.connections else {
-            return try await KafkaClient.withConnection(to: kafka.endpoints, kafka.access) {
-                try await connect(kafka, clients + [$0], keys, observer)
-            }
-        }
-        let topics = TopicTraffic(
-            workload,
-            clients,
-            timeoutSeconds: timeoutSeconds,
-            prefix: topicPrefix,
-            recorder
-        )
-        return try await run(keys, topics, observer)
     }
 
     private func run(
@@ -121,7 +101,7 @@ public struct WorkloadRun: Sendable {
                         throw error
                     }
                 }
-                try await topics.connect()
+                try await topics.connectToLeaders()
             }
             if let keys, workload.keys.preloads {
                 observer.step("writing every key")
@@ -166,26 +146,21 @@ public struct WorkloadRun: Sendable {
         _ topics: TopicTraffic?,
         _ observer: some WorkloadObserver
     ) async throws(CancellationError) -> WorkloadReport {
-        let driver = RequestDriver(
-            workload: workload,
-            recorder: recorder,
-            stop: stop,
-            timeoutSeconds: timeoutSeconds
-        ) { request, link, intended in
-            if request.operation == .produce {
-                try await topics?.send(request, link: link, intended: intended)
-            } else {
-                try await keys?.send(request, link: link, intended: intended)
-            }
-        }
         var report = WorkloadReport()
         let sizeBefore = await keys?.keyspaceBytes()
         await observer.willMeasure()
         guard !stop.isSet else { throw CancellationError() }
         observer.step("running the workload")
-        let start = recorder.now
+        let start = Uptime.now
+        let driver = RequestDriver(workload, recorder, stop: stop, timeoutSeconds: timeoutSeconds) {
+            if $0.operation == .produce {
+                try await topics?.send($0)
+            } else {
+                try await keys?.send($0)
+            }
+        }
         report.unsent = await driver.run()
-        report.seconds = max(0.001, Double(recorder.now - start) / 1e9)
+        report.seconds = max(0.001, Double(Uptime.since(start)) / 1e9)
         observer.step("waiting for watchers and consumers")
         await awaitDeliveries()
         await observer.didMeasure()

@@ -1,4 +1,3 @@
-internal import Glibc
 internal import MartletBytes
 internal import MartletClient
 internal import MartletClientCore
@@ -7,7 +6,7 @@ internal import MartletKafkaWire
 /// A demo topic and its producer.
 struct SampleTopic: Sendable {
     /// The past that a new topic is filled with, so that it has records and lag from the start.
-    private static let backfillSeconds: Int64 = 180
+    private static let backfillNanoseconds: UInt64 = 180_000_000_000
 
     /// With `retention.bytes`, this bounds a partition at about 5 MiB.
     private static let segmentSettings = [("segment.bytes", "1048576"), ("segment.ms", "600000")]
@@ -51,7 +50,7 @@ struct SampleTopic: Sendable {
     /// The mean number of records per second.
     let rate: Double
 
-    /// The seconds in which the rate rises and falls once.
+    /// The seconds from one burst to the next.
     let period: Double
     var isCompacted = false
 
@@ -62,35 +61,37 @@ struct SampleTopic: Sendable {
     func produce(with client: KafkaClient) async throws {
         try await create(with: client)
         var number = try await client.partitions.offsets(of: .end, in: name).values.reduce(0, +)
-        var second = WallClock.now / 1_000 - (number == 0 ? Self.backfillSeconds : 0)
+        let (start, past) = (Uptime.now, number == 0 ? Self.backfillNanoseconds : 0)
+        var loop = LoadLoop(workload, start: 0)
         try await client.withWriter(to: name) { producer in
             while true {
-                let now = WallClock.now / 1_000
-                // After the machine was suspended, the gap is not filled.
-                second = min(now, max(second, now - Self.backfillSeconds))
-                while second < now {
-                    let count = count(inSecond: second)
-                    for index in 0..<count {
-                        number += 1
-                        try await producer.send(
-                            record(number, second * 1_000 + index * 1_000 / count)
-                        )
-                    }
-                    second += 1
+                let (now, time) = (past + Uptime.since(start), WallClock.now)
+                while loop.isDue(at: now) {
+                    let age = now - loop.take(at: now).intended
+                    // After the process was suspended, the gap is not filled.
+                    guard age <= Self.backfillNanoseconds else { continue }
+                    number += 1
+                    try await producer.send(record(number, time - Int64(age / 1_000_000)))
                 }
                 try await producer.flush()
                 if let refusal = producer.refusal {
                     throw KafkaClientError.refused(refusal.code, refusal.reason)
                 }
-                try await Task.sleep(for: .milliseconds(1_010 - WallClock.now % 1_000))
+                try await Task.sleep(for: .seconds(1))
             }
         }
     }
 
-    private func count(inSecond second: Int64) -> Int64 {
-        let angle = 2 * Double.pi * Double(second) / period
-        let wave = 1 + 0.35 * sin(angle) + 0.12 * sin(angle * 3.7)
-        return Int64(rate * wave + Double.random(in: 0..<1))
+    /// Endless, with `rate` as the mean over bursts and the time between them.
+    private var workload: Workload {
+        Workload(
+            count: .max,
+            rate: 0.8 * rate,
+            bursts: Workload.Bursts(rate: 1.4 * rate, period: period, length: period / 3),
+            seed: .random(in: 0 ... .max),
+            weights: [.produce: 1],
+            topics: [Workload.Topic(name: name)]
+        )
     }
 
     private func create(with client: KafkaClient) async throws {

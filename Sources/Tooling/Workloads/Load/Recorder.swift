@@ -53,14 +53,7 @@ final class Recorder: Sendable {
 
     private static let stampBytes = 8
 
-    private let origin = ContinuousClock.now
     let state = Mutex(State())
-
-    /// Nanoseconds since the recorder was created.
-    var now: UInt64 {
-        let (seconds, attoseconds) = origin.duration(to: .now).components
-        return UInt64(seconds) * 1_000_000_000 + UInt64(attoseconds / 1_000_000_000)
-    }
 
     func update(_ operation: Workload.Operation, _ change: (inout OperationStatistics) -> Void) {
         state.withLock { change(&$0.operations[operation, default: OperationStatistics()]) }
@@ -76,7 +69,7 @@ final class Recorder: Sendable {
 
     /// Counts deliveries, and takes the latency of each value that is long enough to have a stamp.
     func delivered(_ values: [ByteSlice], _ delivery: Delivery) {
-        let now = now
+        let now = Uptime.now
         update(delivery) { statistics in
             statistics.completed += values.count
             for value in values where value.count >= Self.stampBytes {
@@ -88,10 +81,11 @@ final class Recorder: Sendable {
         }
     }
 
-    /// Makes a value that starts with the intended time of its write.
-    static func value(bytes count: Int, stamp: UInt64) -> ByteSlice {
+    /// Makes a value that starts with the intended time of its write, if there is one.
+    static func value(bytes count: Int, stamp: UInt64? = nil) -> ByteSlice {
         var bytes = [UInt8](repeating: UInt8(ascii: "v"), count: count)
-        for index in 0..<(count >= stampBytes ? stampBytes : 0) {
+        guard let stamp, count >= stampBytes else { return ByteSlice(bytes) }
+        for index in 0..<stampBytes {
             bytes[index] = UInt8(truncatingIfNeeded: stamp >> (8 * (stampBytes - 1 - index)))
         }
         return ByteSlice(bytes)

@@ -1,24 +1,32 @@
 internal import Glibc
 internal import MartletClientCore
 
-/// The intended start times of an open loop: a Poisson process whose rate rises during bursts.
+/// The intended start times of an open loop: a Poisson process or even intervals, faster during bursts.
 struct ArrivalSchedule {
     private let rate: Double
     private let bursts: Workload.Bursts?
-    private var random: SeededRandom
+    private let shares: Double
+
+    /// Nil for even intervals.
+    private var random: SeededRandom?
 
     /// The expected number of arrivals up to the last one, which is the process's own clock.
-    private var expected = 0.0
+    private var expected: Double
 
-    init(rate: Double, bursts: Workload.Bursts?, seed: UInt64) {
+    /// Nil for a closed loop.
+    init?(_ workload: Workload, share: LoadLoop.Share) {
+        guard let rate = workload.rate else { return nil }
         self.rate = rate
-        self.bursts = bursts
-        random = SeededRandom(seed: ~seed)
+        bursts = workload.bursts
+        shares = Double(share.count)
+        random = workload.isEvenlySpaced ? nil : SeededRandom(seed: ~share.seed(of: workload))
+        // At even intervals the shares take turns, and the first starts at once.
+        expected = workload.isEvenlySpaced ? Double(share.index) - shares : 0
     }
 
     /// Returns the next start time, in seconds since the run began.
     mutating func next() -> Double {
-        expected -= log1p(-random.fraction())
+        expected += shares * ((random?.fraction()).map { -log1p(-$0) } ?? 1)
         guard let bursts else { return expected / rate }
         let calm = bursts.period - bursts.length
         let perPeriod = rate * calm + bursts.rate * bursts.length
