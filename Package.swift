@@ -825,7 +825,7 @@ modules[.tooling] = [
         name: "Workloads",
         uses: [
             "Bytes", "Client", "ClientCore", "EtcdWire", "HTTP2Wire", "KafkaWire", "KeyspaceModel",
-            "Mirroring", "Model", "NodeSettings", "Records", "Resilience", "Streams",
+            "Mirroring", "Model", "NodeSettings", "Records", "Streams",
         ],
         products: [.nioCore, .nioPosix],
         tests: Tests(products: [.nioEmbedded])

@@ -1,6 +1,5 @@
 internal import MartletClientCore
 internal import MartletKafkaWire
-internal import MartletResilience
 
 /// Repeats requests that fail because a node is down or a leader is changing.
 enum Failover {
@@ -14,15 +13,15 @@ enum Failover {
         onRetry: () -> Void = {},
         _ body: () async throws -> Value
     ) async throws -> Value {
-        var isRetry = false
-        return try await Retry.run(
-            for: .seconds(seconds),
-            backoff: .constant(interval),
-            while: isTransient
-        ) {
-            if isRetry { onRetry() }
-            isRetry = true
-            return try await body()
+        // `Retry.run` would cost a measurable part of each request.
+        let deadline = Uptime.now + UInt64(seconds) * 1_000_000_000
+        while true {
+            do {
+                return try await body()
+            } catch {
+                guard isTransient(error), Uptime.now < deadline, await pause() else { throw error }
+                onRetry()
+            }
         }
     }
 

@@ -49,7 +49,7 @@ final class KafkaLink: Sendable {
                 } else {
                     try await client.call(request, at: leader)
                 }
-            for answer in response.topics.flatMap(\.partitions) {
+            for answer in response.topics.first?.partitions ?? [] {
                 try answer.errorCode.check(answer.errorMessage, about: "a batch")
             }
         }
