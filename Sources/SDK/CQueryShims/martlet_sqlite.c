@@ -3,6 +3,20 @@
 #include <pthread.h>
 #include <string.h>
 
+// Takes a mask of the optimizations in SQLite's sqliteInt.h.
+static void disable_optimizations(sqlite3 *db, unsigned mask) {
+    // These versions' Bloom filters hash a text's length, so a join would miss equal times in different
+    // formats.
+    const unsigned bloom_filter = 0x00080000;
+    if (sqlite3_libversion_number() < 3042000) mask |= bloom_filter;
+    sqlite3_test_control(SQLITE_TESTCTRL_OPTIMIZATIONS, db, mask);
+}
+
+void martlet_sqlite_keep_subqueries(sqlite3 *db) {
+    const unsigned query_flattener = 0x00000001;
+    disable_optimizations(db, query_flattener);
+}
+
 int martlet_sqlite_restrict(sqlite3 *db) {
     static const struct {
         int option, value;
@@ -16,11 +30,7 @@ int martlet_sqlite_restrict(sqlite3 *db) {
         int code = sqlite3_db_config(db, settings[i].option, settings[i].value, (int *)NULL);
         if (code != SQLITE_OK) return code;
     }
-    // These versions' Bloom filters hash a text's length, so a join would miss equal times in different
-    // formats. The mask is their SQLITE_BloomFilter.
-    if (sqlite3_libversion_number() < 3042000) {
-        sqlite3_test_control(SQLITE_TESTCTRL_OPTIMIZATIONS, db, 0x00080000);
-    }
+    disable_optimizations(db, 0);
     return sqlite3_drop_modules(db, NULL);
 }
 

@@ -77,4 +77,7 @@ public struct QueryStatistics: Sendable, Equatable {
 
     /// The keys and values that stayed bytes because the schema they name is unknown or does not match.
     public internal(set) var undecodedValues = 0
+
+    /// The rows that SQLite got from tables, each as often as a join came back to it.
+    var rowsVisited = 0
 }

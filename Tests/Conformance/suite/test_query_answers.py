@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 import sqlite3
 import struct
 
@@ -78,6 +79,23 @@ def statement(rng):
     )
 
 
+def join(rng):
+    def side(table, operand):
+        return re.sub(r'value|key|"offset"', rf"{table}.\g<0>", operand(rng))
+
+    operands = rng.choices([number, text], k=rng.randint(1, 2))
+    on = rng.choice([" AND ", " OR "]).join(f"{side('a', each)} = {side('b', each)}" for each in operands)
+    totals = 'SELECT count(*), sum(a."offset" * b."offset"), count(b.key) FROM t a'
+    return rng.choice(
+        [
+            f"{totals} {rng.choice(['', 'LEFT', 'RIGHT', 'FULL'])} JOIN t b ON {on}",
+            f'SELECT "offset" FROM t a WHERE NOT EXISTS (SELECT 1 FROM t b WHERE {on})',
+            f'SELECT (SELECT max(b."offset") FROM t b WHERE ({on}) AND b."offset" < a."offset") FROM t a',
+            f"SELECT count(*) FROM (SELECT {text(rng)} x FROM t) NATURAL JOIN (SELECT key x FROM t)",
+        ]
+    )
+
+
 def test_generated_queries_match_duckdb(account, query):
     rng = random.Random(1)
     rows = [(offset, NOON + offset * 1500, rng.choice(WORDS), document(rng)) for offset in range(60)]
@@ -89,7 +107,7 @@ def test_generated_queries_match_duckdb(account, query):
     peer = duckdb.connect(config={"autoinstall_known_extensions": False, "threads": 1})
     peer.execute('CREATE TABLE t("offset" BIGINT, time TIMESTAMP, key TEXT, value JSON)')
     peer.executemany("INSERT INTO t VALUES (?, epoch_ms(?::BIGINT), ?, ?)", rows)
-    for sql in (statement(rng) for _ in range(150)):
+    for sql in [statement(rng) for _ in range(150)] + [join(rng) for _ in range(60)]:
         expected = [list(row) for row in peer.execute(sql).fetchall()]
         assert sorted(query(sql)["rows"], key=repr) == sorted(expected, key=repr), sql
 

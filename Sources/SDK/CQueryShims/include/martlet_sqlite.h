@@ -24,6 +24,9 @@ typedef struct {
 // Turns off extensions, double-quoted strings and all table modules.
 int martlet_sqlite_restrict(sqlite3 *_Nonnull db);
 
+// Makes later statements compute their subqueries, instead of merging them into the enclosing query.
+void martlet_sqlite_keep_subqueries(sqlite3 *_Nonnull db);
+
 // The fast path of the collations for times. It orders texts that are identical, that are no times, or
 // that are times in UTC with a differing digit, and returns false for others.
 bool martlet_compare_plainly(const void *_Nullable left, int left_count,

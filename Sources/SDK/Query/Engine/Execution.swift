@@ -10,6 +10,8 @@ struct Execution {
 
     static func run(_ query: Query, _ channel: QueryChannel) throws -> QueryStatistics {
         let session = QuerySession(query, channel)
+        // The joins refer to the connection, whose tables refer to the session.
+        defer { session.joins = nil }
         do {
             try Execution(session).run()
         } catch is QuerySession.Stopped {
@@ -73,9 +75,11 @@ struct Execution {
         let plain = try Marks(session.query.sql)
         var numbered = plain
         numbered.numberPaths()
+        let equalities = Equalities(plain.words)
+        session.joins = try Joins(equalities, in: database, session.types)
         let hasTimeParameter = parameters.contains { ValueKind($0) == .time }
-        func prepare(_ marks: Marks) throws -> Statement? {
-            let sql = marks.executed(marksParameters: hasTimeParameter)
+        func prepare(_ marks: Marks, hints: [Int: String] = [:]) throws -> Statement? {
+            let sql = marks.executed(marksParameters: hasTimeParameter, hints: hints)
             let statement = try Statement(sql, in: database)
             if marks.isExplain { return statement }
             let program = try Program(of: marks.analyzed, in: database)
@@ -85,7 +89,7 @@ struct Execution {
             return statement
         }
         do {
-            return try prepare(numbered)
+            return try prepare(numbered, hints: equalities.calls)
         } catch let error as SQLiteError where error.message.hasPrefix("no such column") {
             // A mark renames a subquery's column that has no alias.
             throw QueryError(.invalidQuery, error.message, hint: "name the column with AS")

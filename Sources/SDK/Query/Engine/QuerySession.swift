@@ -14,6 +14,9 @@ final class QuerySession {
     let types = TypeChecks()
     var statistics = QueryStatistics()
 
+    /// Set while the statement runs.
+    var joins: Joins?
+
     /// Where the last value came from, which tells the user near which row a query failed.
     var lastValueOrigin: ValueOrigin?
 

@@ -33,15 +33,13 @@ enum Sandbox {
             )
         }
         let database = try connect()
+        try configureTemporaryStorage(of: database, limits: limits)
         if let limits {
-            // A node's disks hold no tenant's data unencrypted or outside its quota.
-            try database.execute("PRAGMA temp_store = MEMORY")
             try guardQuadraticFunctions(of: database, limits, channel)
             database.limit(SQLITE_LIMIT_LENGTH, to: limits.valueBytesMax)
             database.limit(SQLITE_LIMIT_SQL_LENGTH, to: limits.sqlBytesMax)
             database.limit(SQLITE_LIMIT_VDBE_OP, to: limitedInstructionsMax)
         } else {
-            try database.execute("PRAGMA temp_store = FILE")
             try database.execute("PRAGMA cache_size = -\(Limits.sortKibibytes)")
         }
         database.poll(
@@ -52,6 +50,11 @@ enum Sandbox {
         let deniedInNode = deniedFunctions.union(unboundedFunctions)
         database.allowOnlyReading(deniedFunctions: limits == nil ? deniedFunctions : deniedInNode)
         return database
+    }
+
+    /// A node's disks hold no tenant's data unencrypted or outside its quota.
+    static func configureTemporaryStorage(of database: Database, limits: QueryLimits?) throws {
+        try database.execute("PRAGMA temp_store = \(limits == nil ? "FILE" : "MEMORY")")
     }
 
     /// `LIKE` is case-sensitive, as in standard SQL, which lets a pattern's prefix select a key range.

@@ -45,6 +45,13 @@ final class Database {
 
     func execute(_ sql: String) throws { try check(sqlite3_exec(handle, sql, nil, nil, nil)) }
 
+    /// The memory of the tables' pages.
+    var cacheBytes: Int {
+        var (current, highest): (Int32, Int32) = (0, 0)
+        sqlite3_db_status(handle, SQLITE_DBSTATUS_CACHE_USED, &current, &highest, 0)
+        return Int(current)
+    }
+
     /// Lowers one of SQLite's `SQLITE_LIMIT_` values.
     func limit(_ category: Int32, to value: Int) {
         sqlite3_limit(handle, category, Int32(clamping: value))

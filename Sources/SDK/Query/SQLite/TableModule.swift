@@ -7,7 +7,10 @@ final class TableModule {
     private static let assumedLocalRows = 25.0
 
     /// What starting a scan costs, in rows: it is a round trip.
-    private static let startCost = 100.0
+    static let startCost = 100.0
+
+    /// What an index saves; so little that a join still prefers to narrow its requests.
+    private static let lookupSelectivity = 0.1
 
     private static let operators: [Int32: Constraint.Operator] = [
         SQLITE_INDEX_CONSTRAINT_EQ: .equal, SQLITE_INDEX_CONSTRAINT_LT: .less,
@@ -15,6 +18,8 @@ final class TableModule {
         SQLITE_INDEX_CONSTRAINT_GE: .greaterOrEqual, SQLITE_INDEX_CONSTRAINT_LIKE: .like,
         SQLITE_INDEX_CONSTRAINT_GLOB: .glob,
     ]
+
+    private typealias PlanRequest = UnsafeMutablePointer<sqlite3_index_info>
 
     private let table: any VirtualTable
     private let origins: [Origin]
@@ -47,14 +52,14 @@ final class TableModule {
         let columns = table.columns.map {
             "\"\($0.name)\" \($0.type)\($0.isHidden ? " HIDDEN" : "")"
         }
-        let key = ([0] + table.sortColumns).map { "\"\(table.columns[$0].name)\"" }
+        let key = table.identifyingColumns.map { "\"\(table.columns[$0].name)\"" }
         return "CREATE TABLE x(\(columns.joined(separator: ", ")), "
             + "PRIMARY KEY(\(key.joined(separator: ", ")))) WITHOUT ROWID"
     }
 
-    private func choosePlan(_ pointer: UnsafeMutablePointer<sqlite3_index_info>) -> Int32 {
+    private func choosePlan(_ pointer: PlanRequest) -> Int32 {
         let request = pointer.pointee
-        var plan = ScanPlan(usedColumns: request.colUsed)
+        var plan = ScanPlan(number: plans.count, usedColumns: request.colUsed)
         var rows = table.isRemote ? Self.assumedRows : Self.assumedLocalRows
         var arguments: Set<Constraint> = []
         for index in 0..<Int(request.nConstraint) {
@@ -79,23 +84,61 @@ final class TableModule {
             rows *= selectivity
         }
         guard arguments.isSubset(of: plan.constraints) else { return SQLITE_CONSTRAINT }
+        for (index, lookup) in lookups(in: pointer) {
+            plan.lookups.append(lookup)
+            request.aConstraintUsage[index].argvIndex = Int32(
+                plan.constraints.count + plan.lookups.count
+            )
+            request.aConstraintUsage[index].omit = lookup.hint == nil ? 0 : 1
+        }
+        if !plan.lookups.isEmpty { rows *= Self.lookupSelectivity }
         if table.argumentCount > 0, !arguments.contains(where: { $0.column == 0 }) {
             // The cursor reports the missing argument, if SQLite finds no better plan.
             rows = Self.assumedRows * Self.assumedRows
         }
         let order = (0..<Int(request.nOrderBy)).map { request.aOrderBy[$0] }
         let isSorted = table.sortColumns.starts(with: order) { $0 == $1.iColumn && $1.desc == 0 }
-        if !plans.contains(plan) { plans.append(plan) }
+        plans.append(plan)
         let summary = plan.constraints.map {
             table.columns[$0.column].name + $0.comparison.rawValue
         }
-        pointer.pointee.idxNum = Int32(plans.firstIndex(of: plan) ?? 0)
+        pointer.pointee.idxNum = Int32(plan.number)
         pointer.pointee.idxStr = martlet_sqlite_copy(summary.joined(separator: ","))
         pointer.pointee.needToFreeIdxStr = 1
         pointer.pointee.orderByConsumed = isSorted ? 1 : 0
         pointer.pointee.estimatedRows = Int64(max(1, rows))
         pointer.pointee.estimatedCost = (table.isRemote ? Self.startCost : 0) + rows
         return SQLITE_OK
+    }
+
+    /// The hints and other equalities with the rows of outer loops, by their index among the constraints.
+    private func lookups(in pointer: PlanRequest) -> [(index: Int, lookup: Lookup)] {
+        guard table.isRemote, let joins = table.session.joins else { return [] }
+        let request = pointer.pointee
+        let all = (0..<Int(request.nConstraint)).compactMap {
+            index -> (index: Int, lookup: Lookup)? in
+            let offered = request.aConstraint[index]
+            let (column, code) = (Int(offered.iColumn), Int32(offered.op))
+            guard offered.usable != 0, request.aConstraintUsage[index].argvIndex == 0 else {
+                return nil
+            }
+            if code >= SQLITE_INDEX_CONSTRAINT_FUNCTION {
+                return (
+                    index,
+                    Lookup(column: column, hint: Int(code - SQLITE_INDEX_CONSTRAINT_FUNCTION))
+                )
+            }
+            var literal: OpaquePointer?
+            guard code == SQLITE_INDEX_CONSTRAINT_EQ, joins.usesPlainEqualities,
+                column >= table.argumentCount,
+                sqlite3_vtab_in(pointer, Int32(index), -1) == 0,
+                sqlite3_vtab_rhs_value(pointer, Int32(index), &literal) == SQLITE_NOTFOUND
+            else { return nil }
+            return (index, Lookup(column: column, hint: nil))
+        }
+        // SQLite computes the other side of an equality before any condition that guards it; a hint cannot fail.
+        let hinted = all.filter { $0.lookup.hint != nil }.map(\.lookup.column)
+        return all.filter { $0.lookup.hint != nil || !hinted.contains($0.lookup.column) }
     }
 
     private static func addTableMethods(to methods: inout sqlite3_module) {
@@ -115,6 +158,14 @@ final class TableModule {
         }
         methods.xBestIndex = { table, request in
             request.map(TableModule.owner(of: table).choosePlan) ?? SQLITE_MISUSE
+        }
+        methods.xFindFunction = { _, _, function, body, _ in
+            guard let name = function.map({ String(cString: $0) }),
+                name.hasPrefix(Equalities.hintPrefix),
+                let number = Int32(name.dropFirst(Equalities.hintPrefix.count))
+            else { return 0 }
+            body?.pointee = { call, _, _ in sqlite3_result_int(call, 1) }
+            return SQLITE_INDEX_CONSTRAINT_FUNCTION + number
         }
     }
 
@@ -162,7 +213,7 @@ final class TableModule {
 
         init(_ module: TableModule) {
             self.module = module
-            cursor = module.table.makeCursor()
+            cursor = module.table.isRemote ? JoinCursor(module.table) : module.table.makeCursor()
         }
 
         static func at(_ cursor: UnsafeRawPointer?) -> Scan {

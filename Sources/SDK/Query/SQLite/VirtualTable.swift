@@ -19,10 +19,24 @@ struct Constraint: Hashable {
     var ordersTimes = false
 }
 
+/// An equality that narrows no request, but by which a `Join` can index the rows.
+struct Lookup {
+    let column: Int
+
+    /// The number of the hint that has its expressions; nil if the column itself is compared.
+    let hint: Int?
+}
+
 /// How a query reads a table.
-struct ScanPlan: Hashable {
+struct ScanPlan {
+    /// Its index among the table's plans, each of which is for one place in a statement.
+    let number: Int
+
     /// The constraints whose values the cursor gets.
     var constraints: [Constraint] = []
+
+    /// Their values follow those of the constraints.
+    var lookups: [Lookup] = []
 
     /// A bit for each column that the query uses.
     var usedColumns: UInt64
@@ -77,10 +91,17 @@ protocol VirtualTable: AnyObject {
     /// Estimates the fraction of the rows that remain; nil if the constraint cannot narrow a scan.
     func selectivity(of constraint: Constraint) -> Double?
 
+    /// The most rows that a scan can have; nil if a join must not read more than its constraints leave.
+    func rowCount(_ plan: ScanPlan, values: [SQLValue]) throws -> Int64?
+
     func makeCursor() -> any TableCursor
 }
 
 extension VirtualTable {
+    var identifyingColumns: [Int] { [0] + sortColumns }
+
+    func rowCount(_ plan: ScanPlan, values: [SQLValue]) -> Int64? { nil }
+
     /// A column whose type is not plainly declared, such as `value`, has the kinds that the query reads.
     func origin(ofColumn index: Int) -> Origin {
         let column = columns[index]

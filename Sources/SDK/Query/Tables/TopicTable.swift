@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletClientCore
 
 /// A topic as a table, with a row for each committed record.
 final class TopicTable: VirtualTable {
@@ -47,6 +48,15 @@ final class TopicTable: VirtualTable {
         case (.time, _), (.timestamp, _): 0.5
         default: nil
         }
+    }
+
+    func rowCount(_ plan: ScanPlan, values: [SQLValue]) throws -> Int64? {
+        let isNamed = plan.constraints.contains { $0.column == Column.topic.rawValue }
+        guard let topic = isNamed ? try plan.argument(of: "topic", in: values) : name else {
+            return nil
+        }
+        return try session.extent(of: topic).values.map { $0.upperBound - $0.lowerBound }
+            .saturatingSum
     }
 
     func makeCursor() -> any TableCursor { TopicCursor(topic: name, session) }

@@ -35,20 +35,17 @@ struct Marks {
 
     private var isNumbered = false
 
-    /// The tokens other than spaces and comments, in lower case.
-    private let words: [(index: Int, text: String)]
+    let words: SQLWords
 
-    var isExplain: Bool { word(0) == "explain" }
-    var namesCollation: Bool { words.contains { $0.text == "collate" } }
+    var isExplain: Bool { words[0] == "explain" }
+    var namesCollation: Bool { words.indices.contains { words[$0] == "collate" } }
 
     /// Throws for a date without quotes and a cast to a time, which leave no trace in the bytecode.
     init(_ sql: String) throws(QueryError) {
         tokens = SQLTokens.split(sql).filter { $0 != ";" }
-        words = tokens.map { $0.text.lowercased() }.enumerated().filter {
-            $1.utf8.first ?? 0 > 0x20 && !$1.hasPrefix("--") && !$1.hasPrefix("/*")
-        }.map { ($0, $1) }
-        for (index, word) in words where word.utf8.count == "2026".count {
-            let date = ByteSlice(tokens[index...].prefix(5).flatMap(\.array))
+        words = SQLWords(tokens)
+        for position in words.indices where words[position].utf8.count == "2026".count {
+            let date = ByteSlice(tokens[words.token(position)...].prefix(5).flatMap(\.array))
             guard TimeValue(date) != nil else { continue }
             throw QueryError(
                 .invalidQuery,
@@ -56,24 +53,27 @@ struct Marks {
                 hint: QueryError.timeSyntaxHint
             )
         }
-        for (start, end, _) in groups where word(start - 1) == "cast" && word(end - 2) == "as" {
-            if Self.timeTypes.contains(word(end - 1)) { throw .timeCast(to: word(end - 1)) }
+        for (start, end, _) in words.groups
+        where words[start - 1] == "cast" && words[end - 2] == "as" {
+            if Self.timeTypes.contains(words[end - 1]) { throw .timeCast(to: words[end - 1]) }
         }
     }
 
     /// Makes each JSON path and text call unique, so that its kinds are those that pass the conditions before it.
     mutating func numberPaths() {
         isNumbered = true
-        let extracted = groups.filter { word($0.start - 1) == "json_extract" }.map { $0.end - 1 }
-        let operands = words.indices.filter { word($0 - 1) == ">" && word($0 - 2) == ">" }
-        for position in extracted.filter({ word($0 - 1) == "," })
-            + operands.filter({ word($0 - 3) == "-" }) where word(position).hasPrefix("'")
+        let extracted = words.groups.filter { words[$0.start - 1] == "json_extract" }.map {
+            $0.end - 1
+        }
+        let operands = words.indices.filter { words[$0 - 1] == ">" && words[$0 - 2] == ">" }
+        for position in extracted.filter({ words[$0 - 1] == "," })
+            + operands.filter({ words[$0 - 3] == "-" }) where words[position].hasPrefix("'")
         {
-            let token = tokens[words[position].index]
+            let token = tokens[words.token(position)]
             let (quoted, number) = (token[1..<token.count - 1].text, "\(Self.separator)\(position)")
             let path = quoted.replacing("''", with: "'")
             paths[.text(ByteSlice(path + number))] = .text(ByteSlice(path))
-            tokens[words[position].index] = ByteSlice("'\(quoted)\(number)'")
+            tokens[words.token(position)] = ByteSlice("'\(quoted)\(number)'")
         }
     }
 
@@ -82,21 +82,21 @@ struct Marks {
     /// Nothing else in the bytecode tells such a term from one of `GROUP BY` or `DISTINCT`.
     var analyzed: String {
         var texts = notingTextCalls
-        for (start, end, hasComma) in groups where hasComma {
-            guard ["min", "max"].contains(word(start - 1)) else { continue }
-            texts[words[end].index] = ", '\(Self.separator)')"
+        for (start, end, hasComma) in words.groups where hasComma {
+            guard ["min", "max"].contains(words[start - 1]) else { continue }
+            texts[words.token(end)] = ", '\(Self.separator)')"
         }
         var isInOrder = [false]
-        for position in 0...words.count {
-            let text = word(position)
+        for position in 0...words.indices.count {
+            let text = words[position]
             let isFrame =
                 ["rows", "range", "groups"].contains(text)
-                && !["by", ",", "."].contains(word(position - 1)) && isInOrder.count > 1
-                && !["", ",", ")", "asc", "desc", "nulls"].contains(word(position + 1))
+                && !["by", ",", "."].contains(words[position - 1]) && isInOrder.count > 1
+                && !["", ",", ")", "asc", "desc", "nulls"].contains(words[position + 1])
             if isInOrder.last == true, isFrame || ["", ",", ")", "limit"].contains(text) {
-                let last = position - (word(position - 2) == "nulls" ? 3 : 1)
-                for named in last + 1..<position { texts[words[named].index] = "" }
-                texts[words[last].index] += word(last) == "desc" ? " NULLS FIRST " : " NULLS LAST "
+                let last = position - (words[position - 2] == "nulls" ? 3 : 1)
+                for named in last + 1..<position { texts[words.token(named)] = "" }
+                texts[words.token(last)] += words[last] == "desc" ? " NULLS FIRST " : " NULLS LAST "
                 isInOrder[isInOrder.count - 1] = text == ","
             }
             if text == "(" { isInOrder.append(false) }
@@ -109,24 +109,25 @@ struct Marks {
     /// The statement that runs: sums and casts check their operands, and what can be a time has `COLLATE`.
     ///
     /// Only a column has a collation of its own. SQLite passes it on to the enclosing expressions and to a
-    /// subquery's columns.
-    func executed(marksParameters: Bool) -> String {
+    /// subquery's columns. `hints` are those of `Equalities.calls`.
+    func executed(marksParameters: Bool, hints: [Int: String] = [:]) -> String {
         var texts = notingTextCalls
         func mark(_ position: Int, _ collation: String = TimeCollation.name) {
-            texts[words[position].index] += " COLLATE \(collation) "
+            texts[words.token(position)] += " COLLATE \(collation) "
         }
         // Their marks would take precedence over a collation that the statement names.
         let marksData = !namesCollation
         var subject = ""
-        for (position, (index, text)) in words.enumerated() {
-            let (token, next) = (tokens[index], word(position + 1))
+        for position in words.indices {
+            let token = tokens[words.token(position)]
+            let (text, next) = (words[position], words[position + 1])
             if token[0] == UInt8(ascii: "'"), token.count >= 2 {
                 let literal = token[1..<token.count - 1]
-                let isAlias = ["as", ")"].contains(word(position - 1))
+                let isAlias = ["as", ")"].contains(words[position - 1])
                 if TimeCollation.time(literal) != nil, subject != "key", !isAlias { mark(position) }
             } else if "?:@$".utf8.contains(token[0]) {
                 if marksParameters, subject != "key" { mark(position) }
-            } else if text == ">", next == ">", word(position - 1) == "-" {
+            } else if text == ">", next == ">", words[position - 1] == "-" {
                 if marksData { mark(position - 2) }
             } else if SQLTokens.isInWord(token[0]) || token.count > 1 {
                 let isCaseResult =
@@ -137,10 +138,12 @@ struct Marks {
                 if !["and", "between", "in", "not", "is"].contains(text) { subject = text }
             }
         }
-        let rowEnds = groups.filter { $0.hasComma && ["<", "=", ">"].contains(word($0.start - 1)) }
-            .map(\.end)
-        for (start, end, hasComma) in groups {
-            switch (word(start - 1), word(start + 1)) {
+        let rowEnds = words.groups.filter {
+            $0.hasComma && ["<", "=", ">"].contains(words[$0.start - 1])
+        }
+        .map(\.end)
+        for (start, end, hasComma) in words.groups {
+            switch (words[start - 1], words[start + 1]) {
             case ("date", _), ("datetime", _), ("strftime", _): mark(end)
             case ("time", _): mark(end, TimeCollation.clockName)
             case _ where !marksData, ("in", "("), ("in", "select"), ("in", "values"),
@@ -148,64 +151,48 @@ struct Marks {
                 break
             case ("in", _):
                 // A list is compared in the collation of the left side only.
-                let left = start - (word(start - 2) == "not" ? 3 : 2)
-                if word(left) != "key", !rowEnds.contains(left) { mark(left) }
+                let left = start - (words[start - 2] == "not" ? 3 : 2)
+                if words[left] != "key", !rowEnds.contains(left) { mark(left) }
             case (let name, _) where Self.selectors.contains(name):
-                mark(["over", "filter"].contains(word(end + 1)) ? end - 1 : end)
+                mark(["over", "filter"].contains(words[end + 1]) ? end - 1 : end)
             case ("=", "select"), ("<", "select"), (">", "select"), ("between", "select"),
                 ("select", "select"):
-                if !hasComma, word(start + 2) != "*" { mark(end) }
+                if !hasComma, words[start + 2] != "*" { mark(end) }
             default: break
             }
         }
         for (function, before, after) in numericOperands {
-            texts[words[before].index] += " \(function)("
-            texts[words[after].index] = ") " + texts[words[after].index]
+            texts[words.token(before)] += " \(function)("
+            texts[words.token(after)] = ") " + texts[words.token(after)]
         }
+        for (position, calls) in hints { texts[words.token(position)] += calls }
         return texts.joined()
     }
 
     private var notingTextCalls: [String] {
         var texts = tokens.map(\.text)
-        for (start, end, _) in groups where Self.textCalls.contains(word(start - 1)) {
-            texts[words[start - 1].index] = "\(Self.textFunction)(\(word(start - 1))"
-            texts[words[end].index] = "), \(isNumbered ? start : 0))"
+        for (start, end, _) in words.groups where Self.textCalls.contains(words[start - 1]) {
+            texts[words.token(start - 1)] = "\(Self.textFunction)(\(words[start - 1])"
+            texts[words.token(end)] = "), \(isNumbered ? start : 0))"
         }
         return texts
     }
 
     /// The words around the operand of each sum and each cast to a number, and the function that checks it.
     private var numericOperands: [(function: String, before: Int, after: Int)] {
-        groups.compactMap { start, end, _ in
-            if Self.sums.contains(word(start - 1)) {
-                let hasQuantifier = ["distinct", "all"].contains(word(start + 1))
+        words.groups.compactMap { start, end, _ in
+            if Self.sums.contains(words[start - 1]) {
+                let hasQuantifier = ["distinct", "all"].contains(words[start + 1])
                 return (Self.numberFunction, start + (hasQuantifier ? 1 : 0), end)
             }
-            guard word(start - 1) == "cast",
-                let last = (start..<end).last(where: { word($0) == "as" })
+            guard words[start - 1] == "cast",
+                let last = (start..<end).last(where: { words[$0] == "as" })
             else { return nil }
             // SQLite's rules for the affinity of a type name.
-            let type = (last + 1..<end).map(word).joined(separator: " ")
+            let type = (last + 1..<end).map { words[$0] }.joined(separator: " ")
             if type.contains("int") { return (Self.integerFunction, start, last) }
             let isNumeric = !["char", "clob", "text", "blob"].contains { type.contains($0) }
             return isNumeric ? (Self.numberFunction, start, last) : nil
-        }
-    }
-
-    private func word(_ position: Int) -> String {
-        words.indices.contains(position) ? words[position].text : ""
-    }
-
-    /// The pairs of parentheses, except those of `WITH name(columns) AS (`.
-    private var groups: [(start: Int, end: Int, hasComma: Bool)] {
-        var open: [(start: Int, hasComma: Bool)] = []
-        return words.indices.compactMap { end in
-            if word(end) == "(" { open.append((end, false)) }
-            if word(end) == ",", !open.isEmpty { open[open.count - 1].hasComma = true }
-            guard word(end) == ")", let (start, hasComma) = open.popLast() else { return nil }
-            let isTable =
-                word(end + 1) == "as" && ["(", "not", "materialized"].contains(word(end + 2))
-            return isTable ? nil : (start, end, hasComma)
         }
     }
 }

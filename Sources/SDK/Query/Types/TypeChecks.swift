@@ -19,6 +19,7 @@ final class TypeChecks {
     /// For the data that is compared, sorted or calculated with.
     private var kindsRead: [Origin: Set<ValueKind>] = [:]
     private var isVerified = false
+    private var takesNotes = true
 
     func start(_ uses: [ValueFlow.Use], _ marks: Marks) throws(QueryError) {
         (self.uses, paths, namesCollation) = (uses, marks.paths, marks.namesCollation)
@@ -46,8 +47,15 @@ final class TypeChecks {
         if paths[marked] == nil { note(value, from: .field(nil)) }
     }
 
+    /// Runs expressions on data that the statement itself may never use.
+    func withoutNotes<Result>(_ body: () throws -> Result) rethrows -> Result {
+        takesNotes = false
+        defer { takesNotes = true }
+        return try body()
+    }
+
     func note(_ value: SQLValue, from origin: Origin) {
-        guard value != .null, let known = kindsRead[origin] else { return }
+        guard takesNotes, value != .null, let known = kindsRead[origin] else { return }
         let kind = ValueKind(data: value)
         if !known.contains(kind) { (kindsRead[origin], isVerified) = (known.union([kind]), false) }
     }
