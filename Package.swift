@@ -163,7 +163,7 @@ modules[.base] = [
         tests: Tests()
     ),
     Module(name: "Environment", uses: ["Bytes", "Model"]),
-    Module(name: "JSON", tests: Tests(uses: ["TestSupport"])),
+    Module(name: "JSON", uses: ["Bytes"], tests: Tests(uses: ["TestSupport"])),
     Module(name: "KeyspaceModel", uses: ["Bytes"]),
     Module(name: "Model", tests: Tests()),
     Module(name: "Records", uses: ["Bytes", "Model"]),
@@ -300,7 +300,7 @@ modules[.platform] = [
         products: [.dequeModule, .nioCore, .nioPosix, .nioSSL],
         tests: Tests()
     ),
-    Module(name: "UserInput", uses: ["Files", "Model"]),
+    Module(name: "UserInput", uses: ["Bytes", "Files", "Model"]),
 ]
 
 modules[.sdk] = [

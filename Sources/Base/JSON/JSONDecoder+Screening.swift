@@ -16,7 +16,7 @@ extension JSONDecoder {
         if allowsJSON5 { return try decode(type, from: Data(bytes)) }
         let screened: [UInt8]
         do {
-            screened = try Self.screen(BoundedDecoder.utf8(bytes))
+            screened = try Self.screen(BoundedDecoder.utf8(of: bytes))
         } catch {
             throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "\(error)"))
         }

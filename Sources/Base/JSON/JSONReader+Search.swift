@@ -11,7 +11,8 @@ extension JSONReader {
         options.allowsComments = true
         options.allowsLoneSurrogates = true
         options.allowsControlCharacters = true
-        var reader = JSONReader(BoundedDecoder.utf8(Array(bytes)), options: options)
+        guard let utf8 = try? BoundedDecoder.utf8(of: Array(bytes)) else { return false }
+        var reader = JSONReader(utf8, options: options)
         while let token = try? reader.nextToken() {
             if case .string(let text) = token, predicate(String(decoding: text, as: UTF8.self)) {
                 return true

@@ -246,6 +246,9 @@ public struct JSONReader {
     }
 
     private func expected(_ what: String) -> JSONError {
+        if current == 0 {
+            return failure("expected \(what), but found NUL; the text must be UTF-8", at: position)
+        }
         guard current == nil else { return failure("expected \(what)", at: position) }
         return failure("expected \(what), but the text ends", at: position, kind: .truncated)
     }

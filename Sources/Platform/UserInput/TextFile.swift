@@ -1,3 +1,4 @@
+import MartletBytes
 public import MartletFiles
 
 /// Reads the small files that users write: settings, passwords and certificates.
@@ -9,7 +10,7 @@ public enum TextFile {
     ///
     /// Line endings are unchanged.
     public static func read(_ path: String) throws(CLIError) -> String {
-        decode(try bytes(path))
+        String(decoding: try utf8(bytes(path), of: path), as: UTF8.self)
     }
 
     /// Like `read`, for a file whose name the user may have confused with the secret in it.
@@ -70,20 +71,22 @@ public enum TextFile {
         }
     }
 
-    /// Decodes UTF-8, or UTF-16 with a byte order mark, as Notepad and PowerShell write it.
+    /// Converts a file's bytes with `TextDecoder`.
+    public static func utf8(_ bytes: [UInt8], of path: String) throws(CLIError) -> [UInt8] {
+        do {
+            return try TextDecoder.utf8(bytes)
+        } catch {
+            throw CLIError(
+                failure: "cannot read \(path) as text",
+                cause: error.rawValue,
+                fix: "save it as UTF-8"
+            )
+        }
+    }
+
+    /// Decodes bytes that may be binary; what is not text becomes U+FFFD.
     public static func decode(_ bytes: [UInt8]) -> String {
-        if bytes.starts(with: [0xef, 0xbb, 0xbf]) {
-            return String(decoding: bytes.dropFirst(3), as: UTF8.self)
-        }
-        let isLittleEndian = bytes.starts(with: [0xff, 0xfe])
-        guard isLittleEndian || bytes.starts(with: [0xfe, 0xff]) else {
-            return String(decoding: bytes, as: UTF8.self)
-        }
-        let units = stride(from: 2, to: bytes.count - 1, by: 2).map { index -> UInt16 in
-            let unit = UInt16(bytes[index]) << 8 | UInt16(bytes[index + 1])
-            return isLittleEndian ? unit.byteSwapped : unit
-        }
-        return String(decoding: units, as: UTF16.self)
+        String(decoding: (try? TextDecoder.utf8(bytes)) ?? bytes, as: UTF8.self)
     }
 }
 

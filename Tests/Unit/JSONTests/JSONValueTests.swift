@@ -107,15 +107,25 @@ struct JSONValueTests {
         foundation.keyDecodingStrategy = .convertFromSnakeCase
         foundation.dateDecodingStrategy = .iso8601
         let expected = try? foundation.decode(Sample.self, from: Data(text.utf8))
-        for encoding: String.Encoding in [
-            .utf8, .utf16LittleEndian, .utf16BigEndian, .utf32LittleEndian,
-        ] {
-            let bytes = Array(text.data(using: encoding) ?? Data())
+        for encoding: String.Encoding in [.utf8, .utf16LittleEndian, .utf16BigEndian] {
+            let mark = encoding == .utf8 ? "" : "\u{feff}"
+            let bytes = Array((mark + text).data(using: encoding) ?? Data())
             let found = [
                 try? BoundedDecoder(keys: .snakeCase).decode(Sample.self, from: bytes),
                 try? foundation.decodeScreened(Sample.self, from: bytes),
             ]
             #expect(found == [expected, expected])
         }
+    }
+
+    @Test(
+        arguments: [
+            ([0x7b, 0, 0x7d, 0], "must be UTF-8"), ([0, 0x7b, 0, 0x7d], "must be UTF-8"),
+            ([0xff, 0xfe, 0, 0, 0x31, 0, 0, 0], "UTF-32"), ([0xff, 0xfe, 0x31], "incomplete"),
+        ] as [([UInt8], String)]
+    )
+    func anotherEncodingIsNamedInTheError(bytes: [UInt8], cause: String) {
+        let error = #expect(throws: JSONError.self) { try BoundedDecoder().parse(bytes) }
+        #expect(error?.message.hasSuffix(cause) == true)
     }
 }

@@ -1,3 +1,4 @@
+import MartletBytes
 import MartletUserInput
 
 /// Splits chunks of input into lines.
@@ -8,22 +9,13 @@ struct LineSplitter {
     /// A line is held in memory, and no topic accepts a record this large.
     static let lineBytesMax = 64 << 20
 
-    private enum Encoding: Equatable {
-        case undetected
-        case bytes
-        case utf16(isLittleEndian: Bool)
-    }
-
     private static let lineFeed: UInt8 = 0x0a
     private static let carriageReturn: UInt8 = 0x0d
     private static let byteOrderMark: [UInt8] = [0xef, 0xbb, 0xbf]
 
     private let isRaw: Bool
     private let alternative: String
-    private var encoding: Encoding
-
-    /// Input that does not yet reveal the encoding or complete a UTF-16 character.
-    private var undecoded: [UInt8] = []
+    private var decoder = TextDecoder()
 
     /// The start of the current line.
     private var partial: [UInt8] = []
@@ -33,7 +25,6 @@ struct LineSplitter {
     init(isRaw: Bool, alternative: String) {
         self.isRaw = isRaw
         self.alternative = alternative
-        encoding = isRaw ? .bytes : .undetected
     }
 
     /// Returns the lines that `chunk` completes.
@@ -96,39 +87,12 @@ struct LineSplitter {
         _ chunk: ArraySlice<UInt8>,
         isEnd: Bool
     ) throws(CLIError) -> ArraySlice<UInt8> {
-        guard encoding != .bytes else { return chunk }
-        undecoded += chunk
-        if encoding == .undetected {
-            let marks: [[UInt8]] = [[0xff, 0xfe, 0, 0], [0, 0, 0xfe, 0xff], [0xfe, 0xff]]
-            let mayGrow = marks.contains {
-                $0.count > undecoded.count && $0.starts(with: undecoded)
-            }
-            guard isEnd || !mayGrow else { return [] }
-            guard !marks.prefix(2).contains(where: { undecoded.starts(with: $0) }) else {
-                throw invalid("it is UTF-32", fix: "convert it: iconv -f UTF-32 -t UTF-8")
-            }
-            let isLittleEndian = undecoded.starts(with: [0xff, 0xfe])
-            let isUTF16 = isLittleEndian || undecoded.starts(with: [0xfe, 0xff])
-            encoding = isUTF16 ? .utf16(isLittleEndian: isLittleEndian) : .bytes
+        guard !isRaw else { return chunk }
+        do {
+            return try decoder.utf8(adding: Array(chunk), isEnd: isEnd)[...]
+        } catch {
+            throw invalid(error.rawValue, fix: "save it as UTF-8")
         }
-        guard case .utf16(let isLittleEndian) = encoding else {
-            defer { undecoded = [] }
-            return undecoded[...]
-        }
-        var units = stride(from: 0, to: undecoded.count - 1, by: 2).map { index -> UInt16 in
-            let unit = UInt16(undecoded[index]) << 8 | UInt16(undecoded[index + 1])
-            return isLittleEndian ? unit.byteSwapped : unit
-        }
-        if let last = units.last, UTF16.isLeadSurrogate(last) { units.removeLast() }
-        undecoded.removeFirst(units.count * 2)
-        guard let text = String(validating: units, as: UTF16.self), !isEnd || undecoded.isEmpty
-        else {
-            throw invalid(
-                "it starts with a UTF-16 byte order mark, but is not valid UTF-16",
-                fix: "check that it is complete"
-            )
-        }
-        return ArraySlice(text.utf8)
     }
 
     private func invalid(_ cause: String, fix: String) -> CLIError {

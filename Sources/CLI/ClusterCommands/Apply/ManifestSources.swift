@@ -84,7 +84,8 @@ struct ManifestSources {
         let file = try InputFile(path: path)
         let bytes = try file.readAll(bytesMax: bytesLeft, fix: "apply the tenants separately")
         bytesLeft -= bytes.count
-        for tenant in try ManifestFile.parse(TextFile.decode(bytes), file: file.name) {
+        let text = String(decoding: try TextFile.utf8(bytes, of: file.name), as: UTF8.self)
+        for tenant in try ManifestFile.parse(text, file: file.name) {
             try merger.add(tenant, from: file.name)
         }
     }

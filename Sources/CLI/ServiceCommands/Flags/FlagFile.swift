@@ -41,8 +41,7 @@ enum FlagFile {
                 fix: "check that this is the right file"
             )
         }
-        let isUTF16 = bytes.starts(with: [0xff, 0xfe]) || bytes.starts(with: [0xfe, 0xff])
-        return isUTF16 ? Array(TextFile.decode(bytes).utf8) : bytes
+        return try TextFile.utf8(bytes, of: path)
     }
 
     private static func value(of node: YAMLNode, in path: String) -> FlagValue {

@@ -31,10 +31,8 @@ struct SchemaFileOptions: ParsableArguments {
         let format = try format()
         var references: [SchemaDefinition.Reference] = []
         for text in reference { references.append(try Self.reference(text)) }
-        let bytes = try TextFile.bytes(file == "-" ? "/dev/stdin" : file)
-        let text = TextFile.decode(bytes)
-        if text.unicodeScalars.contains("\u{fffd}"), String(validating: bytes, as: UTF8.self) == nil
-        {
+        let bytes = try TextFile.utf8(TextFile.bytes(file == "-" ? "/dev/stdin" : file), of: file)
+        guard let text = String(validating: bytes, as: UTF8.self) else {
             throw CLIError(
                 failure: "\(file) is not valid UTF-8",
                 cause: "the schema would be stored with other characters",

@@ -1,3 +1,4 @@
+import MartletBytes
 import MartletUserInput
 
 /// Splits UTF-8 into rows of cells (RFC 4180), with any delimiter and any line ending.
@@ -30,26 +31,22 @@ struct CSVScanner {
         if input.starts(with: [0x50, 0x4b, 3, 4]) || input.starts(with: [0xd0, 0xcf, 0x11, 0xe0]) {
             throw .csv(line: 1, "this is a workbook or a ZIP archive", fix: fix)
         }
-        if input.starts(with: [0xef, 0xbb, 0xbf]) {
-            rest = input.dropFirst(3)
-        } else if input.starts(with: [0xff, 0xfe]) || input.starts(with: [0xfe, 0xff]) {
-            let text = TextFile.decode(input)
-            guard input.count % 2 == 0, !text.unicodeScalars.contains("\u{fffd}") else {
-                throw .csv(line: 1, "the input is damaged or incomplete UTF-16", fix: fix)
-            }
-            rest = ArraySlice(text.utf8)
-        } else if encoding == .windows1252 {
+        do {
+            rest = try TextDecoder.utf8(input)[...]
+        } catch {
+            throw .csv(line: 1, error.rawValue, fix: fix)
+        }
+        // A byte order mark, which the decoder has dropped, takes precedence.
+        if encoding == .windows1252, rest.elementsEqual(input) {
             let units = input.map {
                 (0x80..<0xa0).contains($0) ? Self.windows1252[Int($0) - 0x80] : UInt16($0)
             }
             rest = ArraySlice(String(decoding: units, as: UTF16.self).utf8)
-        } else {
-            rest = input[...]
         }
         guard !currentLine.contains(0) else {
             throw .csv(
                 line: 1,
-                "this is binary, UTF-32, or UTF-16 without a byte order mark",
+                "this is binary, or UTF-16 without a byte order mark",
                 fix: fix
             )
         }
