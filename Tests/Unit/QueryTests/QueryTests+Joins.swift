@@ -30,7 +30,7 @@ extension QueryTests {
         "t WHERE offset IN (SELECT offset FROM u WHERE u.key = t.key)",
         "(SELECT value ->> 'n' n FROM t) JOIN (SELECT value ->> 'n' AS n FROM u) USING (n)",
         "t LEFT JOIN (SELECT value ->> 'n' AS n FROM u) s ON s.n = t.value ->> 'n'",
-        "t WHERE EXISTS (WITH s(n) AS (SELECT value ->> 'n' FROM u) SELECT 1 FROM s WHERE n = t.offset)",
+        "t WHERE EXISTS (WITH s(n) AS (SELECT value ->> 'n' FROM u) SELECT 1 FROM s WHERE n = t.offset + 0)",
     ])
     func aJoinVisitsEachRowAFewTimes(tables: String) async throws {
         addTables(count: 200)
@@ -92,7 +92,7 @@ extension QueryTests {
     @Test(arguments: [
         "t, u LEFT JOIN keys k ON {t.key = u.key} AND {k.value = t.value}",
         "t JOIN u ON t.offset BETWEEN 1 AND u.offset = t.offset % 2",
-        "t JOIN u ON NOT u.key = t.key", "t JOIN u ON ({u.key = t.key}) = 0",
+        "t JOIN u ON NOT u.key = t.key", "t JOIN u ON ({u.key = t.key}) IS NOT 1",
         "t LEFT JOIN u ON {u.offset % 3 = t.offset} WHERE {coalesce(u.key, 'k4') = t.key}",
         "t JOIN u ON {t.key = u.key} RIGHT JOIN keys k ON {k.value ->> 'n' = u.offset + 1}",
         "t JOIN u ON {u.offset % 2 = t.offset % 2} AND u.offset > t.offset",
@@ -128,10 +128,10 @@ extension QueryTests {
     @Test func anIndexBeyondANodesMemoryGivesWayToScans() async throws {
         cluster.addNumbers(count: 4)
         let value = ByteSlice(String(repeating: "x", count: 20_000))
-        cluster.logs["u"] = [(0..<300).map { .init(key: ByteSlice("k\($0 % 3)"), value: value) }]
+        cluster.logs["u"] = [(0..<1_500).map { .init(key: ByteSlice("k\($0 % 3)"), value: value) }]
         var query = Query("SELECT count(u.raw_value) FROM t LEFT JOIN u USING (key)")
         query.limits = QueryLimits()
-        query.limits?.memoryBytesMax = 4 << 20
-        #expect(try await cluster.run(query).rows == [[300]])
+        query.limits?.memoryBytesMax = 24 << 20
+        #expect(try await cluster.run(query).rows == [[1_500]])
     }
 }
