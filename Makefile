@@ -95,7 +95,7 @@ test-tools: setup
 
 docs: setup build ## rewrite the manual's generated tables
 	Tools/build release --build-tests
-	DOCS_REWRITE=1 Tools/unit-tests $(PROGRAMS) LimitTableTests
+	DOCS_REWRITE=1 Tools/unit-tests $(PROGRAMS) 'LimitTableTests|CRDTests'
 	DOCS_REWRITE=1 $(PYTHON) -m pytest -q -p no:cacheprovider Tests/Tools -k the_tables_are_current
 	DOCS_REWRITE=1 MARTLET_PROVIDER='$(CURDIR)/$(PROGRAMS)/TerraformProvider' $(UNDER_TEST) $(PYTEST) \
 		-q -k 'the_tables_are_current or the_reference_is_the_providers_schema'

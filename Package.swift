@@ -915,7 +915,7 @@ modules[.programs] = [
             "ServerCommands", "ServiceCommands", "StorageCommands", "StreamCommands", "UserInput",
         ],
         products: [.argumentParser],
-        tests: Tests()
+        tests: Tests(uses: ["OperatorCore", "TerraformProvider"])
     ),
     Module(
         name: "Operator",

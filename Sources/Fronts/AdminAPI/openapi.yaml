@@ -1,5 +1,5 @@
 # The admin API's contract. The node serves it as /api/v1/openapi.json, and schemathesis checks the
-# routes against it. Aliases are not supported.
+# routes against it. Aliases are not supported. OpenAPIDocument adds the fields of resources to the schemas.
 openapi: 3.1.0
 info:
   title: Martlet admin API
@@ -2218,21 +2218,10 @@ components:
         regions: {type: array, items: {type: string}}
         leader_region: {type: string}
     CachePrefixResource:
-      type: object
-      additionalProperties: false
       required: [mode]
-      description: An existing durable prefix keeps the settings that are omitted.
+      description: An existing durable prefix keeps the settings that are omitted. An empty `leader_region` lets any region lead.
       properties:
-        prefix: {type: string, description: "Required in a manifest, and not allowed elsewhere."}
-        mode: {enum: [durable, volatile, write-through, write-back]}
-        keyspace: {type: string, description: For write-through and write-back.}
-        delay_ms: {type: integer, minimum: 10, maximum: 60000, description: "For write-back only; 1000 by default."}
-        compact: {type: boolean, description: Lets the cache compact the history of the whole keyspace.}
-        clearable: {type: boolean, description: Lets a flush of the cache delete the prefix's stored keys.}
-        partitions: {type: integer, minimum: 1, maximum: 256, description: "For a durable prefix; 1 by default. Another number splits or merges them."}
-        replicas: {type: integer, enum: [3, 5]}
-        regions: {type: array, items: {type: string}}
-        leader_region: {type: string, description: Empty lets any region lead.}
+        prefix: {description: "Required in a manifest, and not allowed elsewhere."}
     ServiceName: {type: string, pattern: "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}
     ServiceMilliseconds: {type: integer, minimum: 1, maximum: 86400000}
     ServiceLabels:
@@ -2617,7 +2606,6 @@ components:
     QuotaName:
       type: string
       description: Rates are per second, and sizes in bytes. The first five are counted on each node.
-      enum: [request-rate, write-rate, read-rate, connections, watches, storage, partitions, keyspaces]
     Quotas:
       type: object
       propertyNames: {$ref: "#/components/schemas/QuotaName"}
@@ -2647,26 +2635,10 @@ components:
         users: {type: integer}
         acls: {type: integer}
     ACL:
-      type: object
-      additionalProperties: false
-      required: [user, operation, resource_type]
-      properties:
-        user: {type: string, description: "A user of the tenant, or `*`."}
-        operation: {type: string, enum: [all, read, write, create, delete, alter, describe, cluster-action, describe-configs, alter-configs, idempotent-write, create-tokens, describe-tokens, two-phase-commit]}
-        resource_type: {type: string, enum: [topic, group, transactional-id, keyspace, subject, flag-set, service, cache-key, cluster, user, delegation-token]}
-        resource_name: {type: string, description: "`*` matches every name. The cluster has none."}
-        prefix: {type: boolean, default: false}
-        deny: {type: boolean, default: false}
-        host: {type: string, default: "*"}
+      properties: {prefix: {default: false}, deny: {default: false}, host: {default: "*"}}
     TopicResource:
-      type: object
-      additionalProperties: false
-      required: [name]
       properties:
-        name: {type: string, pattern: "^[A-Za-z0-9._-]{1,249}$"}
-        partitions: {type: integer, minimum: 1, maximum: 2147483647}
-        replicas: {type: integer, minimum: 1, maximum: 32767}
-        settings: {type: object, additionalProperties: {type: string}}
+        name: {pattern: "^[A-Za-z0-9._-]{1,249}$"}
     TrashItem:
       type: object
       required: [id, kind, name, deleted_ms, expires_ms, paused, partitions, bytes, name_taken]
@@ -2681,15 +2653,6 @@ components:
         bytes: {type: integer, description: The size of one replica; reported a few seconds after the deletion.}
         name_taken: {type: boolean}
         cache_prefix: {type: string, description: "For a partition of a durable prefix, that prefix."}
-    KeyspaceResource:
-      type: object
-      additionalProperties: false
-      required: [name]
-      properties:
-        name: {type: string}
-        replicas: {type: integer, enum: [3, 5]}
-        regions: {type: array, items: {type: string}}
-        leader_region: {type: string}
     TenantResource:
       type: object
       additionalProperties: false

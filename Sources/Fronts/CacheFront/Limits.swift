@@ -77,7 +77,6 @@ enum Limits {
     static let lingerNanoseconds: UInt64 = 2_000_000_000
 
     static let prefixBytes = 256
-    static let delayMilliseconds = 10...60_000
 
     /// What a revision takes in a keyspace beyond its key and value, with a lease.
     static let revisionBytes = 320

@@ -1,9 +1,10 @@
 internal import MartletController
+internal import MartletJSON
 public import MartletKeyspaceModel
 internal import MartletUserInput
 
 /// One ACL of a tenant.
-public struct ACLRule: Codable, Sendable, Hashable, CustomStringConvertible {
+public struct ACLRule: DeclaredResource, Hashable, CustomStringConvertible {
     public enum ResourceType: String, Codable, Sendable, CaseIterable {
         case topic, group, keyspace, cluster, user
         case transactionalID = "transactional-id"
@@ -24,15 +25,45 @@ public struct ACLRule: Codable, Sendable, Hashable, CustomStringConvertible {
         case twoPhaseCommit = "two-phase-commit"
     }
 
-    /// A user of the tenant, or `*`.
+    public static let fields: [ResourceField] = [
+        .init("user", .string, .required, "A user of the tenant, or `*` for all."),
+        .init(
+            "operation",
+            .choice(Operation.allCases.map(\.rawValue)),
+            .required,
+            "What the user does."
+        ),
+        .init(
+            "resource_type",
+            .choice(ResourceType.allCases.map(\.rawValue)),
+            .required,
+            "One of \(ResourceType.allCases.map { "`\($0.rawValue)`" }.joined(separator: ", "))."
+        ),
+        .init(
+            "resource_name",
+            .string,
+            .optional,
+            "A name, or `*` for all. Every type but `cluster` needs one."
+        ),
+        .init(
+            "prefix",
+            .bool,
+            .defaulted(false),
+            "Whether it covers all names that start with `resource_name`. Default: `false`."
+        ),
+        .init(
+            "deny",
+            .bool,
+            .defaulted(false),
+            "Whether it denies the operations instead of allowing them. Default: `false`."
+        ),
+        .init("host", .string, .defaulted("*"), "The client's IP address. Default: `*`, for all."),
+    ]
+
     public var user: String
     public var operation: Operation
     public var resourceType: ResourceType
-
-    /// `*` matches every name; nil for the cluster.
     public var resourceName: String?
-
-    /// The defaults are false, false and `*`.
     public var prefix: Bool?
     public var deny: Bool?
     public var host: String?

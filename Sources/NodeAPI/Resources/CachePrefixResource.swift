@@ -1,8 +1,9 @@
 internal import MartletController
+internal import MartletJSON
 public import MartletKeyspaceModel
 
-/// A cache prefix's mode and settings; the server checks their ranges.
-public struct CachePrefixResource: Codable, Sendable, Equatable {
+/// A cache prefix's mode and settings.
+public struct CachePrefixResource: DeclaredResource, Equatable {
     public enum Mode: String, Codable, Sendable, CaseIterable {
         case volatile
         case writeThrough = "write-through"
@@ -12,9 +13,72 @@ public struct CachePrefixResource: Codable, Sendable, Equatable {
         public var hasKeyspace: Bool { self == .writeThrough || self == .writeBack }
     }
 
+    public static let fields: [ResourceField] = [
+        .init(
+            "prefix",
+            .string,
+            .required,
+            "The beginning of the keys; empty for all others, which is never deleted.",
+            example: "'orders:'",
+            isIdentity: true
+        ),
+        .init(
+            "mode",
+            .choice(Mode.allCases.map(\.rawValue)),
+            .required,
+            "`durable`, `volatile`, `write-through` or `write-back`. A change keeps the keys.",
+            example: "durable"
+        ),
+        .init(
+            "keyspace",
+            .string,
+            .optional,
+            "The keyspace that holds the keys; required for write-through and write-back."
+        ),
+        .init(
+            "delay_ms",
+            .integer(Int64(delayRangeMs.lowerBound)...Int64(delayRangeMs.upperBound)),
+            .optional,
+            "For write-back, when a write is flushed. Default: \(defaultDelayMs)."
+        ),
+        .init(
+            "compact",
+            .bool,
+            .defaulted(false),
+            "Whether the cache discards the history of the whole keyspace."
+        ),
+        .init(
+            "clearable",
+            .bool,
+            .defaulted(false),
+            "Whether `FLUSHDB` and `FLUSHALL` delete the stored keys."
+        ),
+        .init(
+            "partitions",
+            .integer(1...Int64(DurablePartition.countMax)),
+            .unmanaged,
+            "For a durable prefix, their number; a change splits or merges them. Default: \(defaultPartitions)."
+        ),
+        .init(
+            "replicas",
+            .integer(3...5, only: [3, 5]),
+            .unmanaged,
+            "3 or 5 for each partition. Default: \(defaultReplicas)."
+        ),
+        .init(
+            "regions",
+            .stringSet,
+            .defaulted([]),
+            "The only regions that may hold partitions. Default: those of the tenant.",
+            risk: LossPlan.regionRisk
+        ),
+        .init("leader_region", .string, .optional, "The region that should lead the partitions."),
+    ]
+
     /// The prefixes of one tenant, besides the empty one.
     public static let countMax = 32
     public static let defaultDelayMs = 1_000
+    public static let delayRangeMs = 10...60_000
     public static let defaultPartitions = 1
     public static let defaultReplicas: Int64 = 3
 
@@ -79,7 +143,7 @@ public struct CachePrefixResource: Codable, Sendable, Equatable {
         if regions.map(Set.init) == Set(tenantRegions) { regions = [] }
     }
 
-    /// Checks that the settings are those of the mode.
+    /// Checks that the settings are those of the mode, and within their ranges.
     public func validate() throws(ManifestError) {
         let problem: String? =
             if prefix == nil {
@@ -91,11 +155,11 @@ public struct CachePrefixResource: Codable, Sendable, Equatable {
             } else if mode == .volatile, clearable == true {
                 "a flush always drops volatile keys: leave out clearable"
             } else if mode == .durable {
-                [3, 5].contains(replicas ?? 3) ? nil : "replicas must be 3 or 5"
+                rangeProblem
             } else if partitions != nil || hasPlacement {
                 "only a durable prefix has partitions, replicas and regions"
             } else {
-                mode == .writeBack || delayMs == nil ? nil : "only write-back has a delay"
+                mode == .writeBack || delayMs == nil ? rangeProblem : "only write-back has a delay"
             }
         if let problem { throw ManifestError("cache prefix '\(name)': \(problem)") }
     }

@@ -1,11 +1,29 @@
 internal import MartletController
+internal import MartletJSON
 public import MartletKeyspaceModel
 
 /// A keyspace and its placement policy.
-public struct KeyspaceResource: Codable, Sendable, Equatable {
-    public var name: String
+public struct KeyspaceResource: DeclaredResource, Equatable {
+    public static let fields: [ResourceField] = [
+        .init("name", .string, .required, "The keyspace's name.", isIdentity: true),
+        .init(
+            "replicas",
+            .integer(3...5, only: [3, 5]),
+            .unmanaged,
+            "3 or 5. If it is omitted, a new keyspace gets the cluster's default and an existing "
+                + "one keeps its count."
+        ),
+        .init(
+            "regions",
+            .stringSet,
+            .defaulted([]),
+            "The only regions that may hold replicas. Default: those of the tenant.",
+            risk: LossPlan.regionRisk
+        ),
+        .init("leader_region", .string, .optional, "The region that should lead."),
+    ]
 
-    /// 3 or 5.
+    public var name: String
     public var replicas: Int64?
     public var regions: [String]?
     public var leaderRegion: String?
@@ -45,8 +63,6 @@ public struct KeyspaceResource: Codable, Sendable, Equatable {
     }
 
     public func validatePolicy() throws(ManifestError) {
-        guard [3, 5].contains(replicas ?? 3) else {
-            throw ManifestError("keyspace \(name): replicas must be 3 or 5")
-        }
+        if let rangeProblem { throw ManifestError("keyspace \(name): \(rangeProblem)") }
     }
 }

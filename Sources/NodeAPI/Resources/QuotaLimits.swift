@@ -13,8 +13,13 @@ extension QuotaLimits {
         sorted { $0.key < $1.key }.map { QuotaLimit(name: $0.key, value: $0.value) }
     }
 
+    /// The quotas that a tenant or a user can have.
+    public static func names(ofUser: Bool) -> [String] {
+        QuotaKind.allCases.filter { !ofUser || $0.appliesToUsers }.map(\.name)
+    }
+
     func validate(isOfUser: Bool) throws(ManifestError) {
-        let known = QuotaKind.allCases.filter { !isOfUser || $0.appliesToUsers }.map(\.name)
+        let known = Self.names(ofUser: isOfUser)
         for limit in limits {
             guard known.contains(limit.name) else {
                 throw ManifestError(

@@ -64,11 +64,10 @@ public struct TenantPlanner {
         _ action: Change.Action,
         _ kind: Change.Kind,
         _ name: String,
-        _ fields: [Change.Field?] = [],
+        _ fields: [Change.Field] = [],
         _ operation: PlannedChange.Operation,
         losses: LossPlan? = nil
     ) {
-        let fields = fields.compactMap(\.self)
         guard action != .update || !fields.isEmpty else { return }
         var change = Change(action: action, kind: kind, tenant: tenant, name: name, fields: fields)
         for plan in [losses, LossPlan(removingRules: change)] {
@@ -81,25 +80,26 @@ public struct TenantPlanner {
     }
 
     private mutating func createTenant() {
-        let fields: [Change.Field?] = [
-            .list("admins", nil, desired.admins), .list("regions", nil, desired.regions),
-        ]
+        let fields =
+            Change.Field.list("admins", nil, desired.admins)
+            + Change.Field.list("regions", nil, desired.regions)
+            + Change.Field.entries(nil, desired.quotas)
         let operation = PlannedChange.Operation.createTenant(
             admins: desired.admins ?? [],
             regions: desired.regions ?? [],
             quotas: desired.quotas ?? [:]
         )
-        add(.create, .tenant, tenant, fields + entries(nil, desired.quotas), operation)
+        add(.create, .tenant, tenant, fields, operation)
     }
 
     private mutating func updateTenant() {
         let admins = Change.Field.list("admins", current.admins, desired.admins)
         let regions = Change.Field.list("regions", current.regions, desired.regions)
         let operation = PlannedChange.Operation.updateTenant(
-            admins: admins == nil ? nil : desired.admins,
-            regions: regions == nil ? nil : desired.regions
+            admins: admins.isEmpty ? nil : desired.admins,
+            regions: regions.isEmpty ? nil : desired.regions
         )
-        add(.update, .tenant, tenant, [admins, regions], operation)
+        add(.update, .tenant, tenant, admins + regions, operation)
         if let quotas = desired.quotas { planQuotas(from: current.quotas, to: quotas, user: nil) }
     }
 
@@ -119,7 +119,7 @@ public struct TenantPlanner {
             .update,
             .quotas,
             user ?? "",
-            entries(old, new),
+            Change.Field.entries(old, new),
             .setQuotas(new.changes(since: old), user: user)
         )
     }
@@ -162,16 +162,11 @@ public struct TenantPlanner {
         for new in keyspaces {
             var old = existing.removeValue(forKey: new.name)
             if new.regions == [] { old?.omitRegions(inheritedFrom: state.regions) }
-            let fields: [Change.Field?] = [
-                .value("replicas", old?.replicas, new.replicas),
-                .list("regions", old?.regions, new.regions),
-                .value("leader-region", old.map { $0.leaderRegion ?? "" }, new.leaderRegion),
-            ]
             add(
                 old == nil ? .create : .update,
                 .keyspace,
                 new.name,
-                fields,
+                new.changes(since: old),
                 old == nil ? .createKeyspace(new) : .updateKeyspace(new)
             )
         }
@@ -192,17 +187,9 @@ public struct TenantPlanner {
             var old = existing.removeValue(forKey: ExactName(given.name))
             let new = given.completed(from: old)
             if new.regions == [] { old?.omitRegions(inheritedFrom: state.regions) }
-            let fields: [Change.Field?] = [
-                .value("mode", old?.mode.rawValue, new.mode.rawValue),
-                .value("keyspace", old?.keyspace, new.mode.hasKeyspace ? new.keyspace : nil),
-                .value("delay-ms", old?.delayMs, new.delayMs),
-                .value("compact", old.map { $0.compact == true }, new.compact),
-                .value("clearable", old.map { $0.clearable == true }, new.clearable),
-                .value("partitions", old?.partitions, new.partitions),
-                .value("replicas", old?.replicas, new.replicas),
-                .list("regions", old?.regions, new.regions),
-                .value("leader-region", old.map { $0.leaderRegion ?? "" }, new.leaderRegion),
-            ]
+            var shown = new
+            if !new.mode.hasKeyspace { shown.keyspace = nil }
+            let fields = shown.changes(since: old)
             let (action, losses) = (
                 old == nil ? Change.Action.create : .update, new.plan(since: old)
             )
@@ -234,9 +221,7 @@ public struct TenantPlanner {
                 old?.omitRegions(inheritedFrom: state.regions)
             }
             old?.adoptSpelling(of: new.settings ?? [:])
-            let partitions = Change.Field.value("partitions", old?.partitions, new.partitions)
-            let replicas = Change.Field.value("replicas", old?.replicas, new.replicas)
-            let fields = [partitions, replicas] + entries(old?.settings, new.settings)
+            let fields = new.changes(since: old)
             guard let old else {
                 add(.create, .topic, new.name, fields, .createTopic(new))
                 continue
@@ -247,14 +232,7 @@ public struct TenantPlanner {
                     isConflict: true
                 )
             }
-            var settings = new.settings?.changes(since: old.settings) ?? [:]
-            if let replicas { settings[TopicResource.replicasSetting] = replicas.to }
-            let update = TopicUpdate(
-                name: new.name,
-                partitions: partitions == nil ? nil : new.partitions,
-                settings: settings
-            )
-            add(.update, .topic, new.name, fields, .updateTopic(update))
+            add(.update, .topic, new.name, fields, .updateTopic(new.update(since: old)))
         }
         for name in existing.keys.sorted() { add(.delete, .topic, name, [], .deleteTopic) }
     }
@@ -277,49 +255,5 @@ public struct TenantPlanner {
             let losses = LossPlan(dropping: acl, opensResource: isLast)
             add(.delete, .acl, "\(acl)", [], .removeACL(acl), losses: losses)
         }
-    }
-}
-
-extension Change.Field {
-    /// Nil if the field is not managed or does not change.
-    fileprivate static func value<Value: Equatable>(
-        _ name: String,
-        _ old: Value?,
-        _ new: Value?
-    ) -> Self? {
-        guard let new, new != old else { return nil }
-        return Self(name: name, from: old.map { "\($0)" }, to: "\(new)")
-    }
-
-    /// The order of a list does not matter.
-    fileprivate static func list(_ name: String, _ old: [String]?, _ new: [String]?) -> Self? {
-        guard let new, Set(new.map(ExactName.init)) != Set((old ?? []).map(ExactName.init)) else {
-            return nil
-        }
-        let text = { (list: [String]) in list.isEmpty ? nil : list.sorted().joined(separator: ", ")
-        }
-        return Self(name: name, from: old.flatMap(text), to: text(new))
-    }
-}
-
-extension TenantPlanner {
-    /// The fields for the entries of a map that change.
-    private func entries<Value: Equatable>(
-        _ old: [String: Value]?,
-        _ new: [String: Value]?
-    ) -> [Change.Field?] {
-        (new?.changes(since: old) ?? [:]).sorted { $0.key < $1.key }.map { name, value in
-            Change.Field(name: name, from: old?[name].map { "\($0)" }, to: value.map { "\($0)" })
-        }
-    }
-}
-
-extension Dictionary where Value: Equatable {
-    /// The entries that differ from `old`, with nil for those that only `old` has.
-    public func changes(since old: Self?) -> [Key: Value?] {
-        let removed: [Key: Value?] = (old ?? [:]).filter { self[$0.key] == nil }.mapValues { _ in
-            nil
-        }
-        return removed.merging(filter { old?[$0.key] != $0.value }.mapValues(Optional.some)) { $1 }
     }
 }

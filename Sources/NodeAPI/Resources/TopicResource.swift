@@ -1,9 +1,34 @@
 public import MartletClientCore
 internal import MartletController
+internal import MartletJSON
 internal import MartletUserInput
 
 /// A topic; the cluster's defaults apply to what is nil when it is created.
-public struct TopicResource: Codable, Sendable, Equatable {
+public struct TopicResource: DeclaredResource, Equatable {
+    public static let fields: [ResourceField] = [
+        .init("name", .string, .required, "The topic's name.", isIdentity: true),
+        .init(
+            "partitions",
+            .integer(1...Int64(Int32.max)),
+            .unmanaged,
+            "The partition count, which can only be increased. If it is omitted, a new topic gets "
+                + "the cluster's default and an existing one keeps its count."
+        ),
+        .init(
+            "replicas",
+            .integer(1...Int64(Int16.max)),
+            .unmanaged,
+            "The replicas of each partition. If it is omitted, a new topic gets the cluster's "
+                + "default and an existing one keeps its count."
+        ),
+        .init(
+            "settings",
+            .stringMap,
+            .defaulted([:]),
+            "Topic settings such as `retention.ms`. Those that it lacks have their defaults."
+        ),
+    ]
+
     /// The topic setting that changes the number of replicas.
     public static let replicasSetting = "replication.factor"
 
@@ -53,15 +78,23 @@ public struct TopicResource: Codable, Sendable, Equatable {
         }
     }
 
+    /// The change that gives `current` the fields that are set here.
+    public func update(since current: TopicResource) -> TopicUpdate {
+        var edits = settings?.changes(since: current.settings) ?? [:]
+        if let replicas, replicas != current.replicas {
+            edits[Self.replicasSetting] = "\(replicas)"
+        }
+        let count = partitions == current.partitions ? nil : partitions
+        return TopicUpdate(name: name, partitions: count, settings: edits)
+    }
+
     public func validate() throws(ManifestError) {
         guard Self.isValid(name: name) else {
             throw ManifestError(
                 "invalid topic name '\(name)': expected 1 to 249 letters, digits, dots, underscores and hyphens"
             )
         }
-        guard partitions ?? 1 > 0, replicas ?? 1 > 0 else {
-            throw ManifestError("topic \(name): partitions and replicas must be at least 1")
-        }
+        if let rangeProblem { throw ManifestError("topic \(name): \(rangeProblem)") }
         try TopicUpdate(name: name, partitions: nil, settings: settings ?? [:]).validate()
     }
 }
@@ -91,16 +124,6 @@ public struct TopicUpdate: Sendable, Equatable {
 }
 
 extension KafkaTopics {
-    public func create(_ topic: TopicResource, isDryRun: Bool = false) async throws {
-        _ = try await create(
-            topic.name,
-            partitions: topic.partitions ?? -1,
-            replicas: topic.replicas ?? -1,
-            settings: (topic.settings ?? [:]).sorted { $0.key < $1.key }.map { ($0.key, $0.value) },
-            isDryRun: isDryRun
-        )
-    }
-
     public func update(_ topic: TopicUpdate, isDryRun: Bool = false) async throws {
         try topic.validate()
         if !topic.settings.isEmpty {

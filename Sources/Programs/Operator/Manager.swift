@@ -1,12 +1,13 @@
 import MartletKubernetes
 import MartletOperatorCore
+import MartletResources
 
 /// Owns the controllers, and queues the objects that a change of another object affects.
 struct Manager: Sendable {
     private let clusters: Controller<ClusterReconciler>
     private let tenants: Controller<TenantReconciler>
-    private let keyspaces: Controller<TenantScopedReconciler<KeyspaceSpec>>
-    private let topics: Controller<TenantScopedReconciler<TopicSpec>>
+    private let keyspaces: Controller<TenantScopedReconciler<DeclaredSpec<KeyspaceResource>>>
+    private let topics: Controller<TenantScopedReconciler<DeclaredSpec<TopicResource>>>
     private let users: Controller<TenantScopedReconciler<UserSpec>>
     private let backups: Controller<BackupReconciler>
     private let pods: Informer<Pod>

@@ -1,21 +1,42 @@
 public import MartletResources
 internal import NIOHTTP1
 
-/// Something whose deletion discards data or access; a nil tenant is the caller's own.
-public enum Deletable: Sendable, Equatable {
-    case node(String)
-    case backup(String)
-    case tenant(String)
-    case keyspace(String, tenant: String?)
-    case topic(String, tenant: String?)
-    case user(String, tenant: String?)
-    case cachePrefix(String, tenant: String?)
-}
-
 extension AdminClient {
     /// Returns the cluster's plan for a deletion, or nil if there is nothing to delete.
     public func plan(deleting target: Deletable) async throws(AdminError) -> LossPlan? {
-        var query: [String: String?] = ["dry_run": "true"]
+        guard let request = try await deletion(of: target, query: ["dry_run": "true"]) else {
+            return nil
+        }
+        let response: PlanResponse? = try await sendIfFound(request)?.decode()
+        return response?.plan
+    }
+
+    /// Deletes the target, unless that has a risk that is not accepted.
+    ///
+    /// It returns whether the target existed, which is false too if an attempt before a failover deleted it.
+    @discardableResult
+    public func delete(
+        _ target: Deletable,
+        accepting risks: [String] = []
+    ) async throws(AdminError) -> Bool {
+        let accept = risks.isEmpty ? nil : risks.joined(separator: ",")
+        guard var request = try await deletion(of: target, query: ["accept": accept]) else {
+            return false
+        }
+        switch target {
+        case .backup: request.isLong = true
+        case .cachePrefix: (request.isLong, request.needsSafeDefaults) = (true, true)
+        case .node, .tenant, .keyspace, .topic, .user: request.needsSafeDefaults = true
+        }
+        return try await sendIfFound(request) != nil
+    }
+
+    /// Nil if the target's tenant does not exist.
+    private func deletion(
+        of target: Deletable,
+        query: [String: String?]
+    ) async throws(AdminError) -> AdminRequest? {
+        var query = query
         let path: (collection: String, name: String?)
         switch target {
         case .node(let id): path = ("nodes", id)
@@ -31,15 +52,6 @@ extension AdminClient {
             path = ("cache", "prefix")
             (query["prefix"], query["tenant"]) = (prefix, tenant)
         }
-        guard let name = path.name else { return nil }
-        do throws(AdminError) {
-            let response: PlanResponse = try await call(
-                AdminRequest(.DELETE, path.collection, name, query: query)
-            )
-            return response.plan
-        } catch {
-            guard error.code == .notFound else { throw error }
-            return nil
-        }
+        return path.name.map { AdminRequest(.DELETE, path.collection, $0, query: query) }
     }
 }

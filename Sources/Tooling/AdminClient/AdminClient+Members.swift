@@ -1,6 +1,6 @@
 internal import NIOHTTP1
 
-// Removals, upgrades and the deletion of backups, which need a cluster admin.
+// Removals and upgrades, which need a cluster admin.
 extension AdminClient {
     /// Returns the members with every completed change, which needs a quorum.
     public func membership() async throws(AdminError) -> Membership {
@@ -27,19 +27,6 @@ extension AdminClient {
     /// Raises the feature level, after which no node can be rolled back.
     public func finalizeUpgrade() async throws(AdminError) {
         try await send(AdminRequest(.POST, "upgrade").with(["dry_run": false]))
-    }
-
-    /// Succeeds if the backup does not exist.
-    public func deleteBackup(_ id: String, accepting risks: [String] = []) async throws(AdminError)
-    {
-        let accepted = risks.isEmpty ? nil : risks.joined(separator: ",")
-        var request = AdminRequest(.DELETE, "backups", id, query: ["accept": accepted])
-        request.isLong = true
-        do throws(AdminError) {
-            try await send(request)
-        } catch {
-            guard error.code == .notFound else { throw error }
-        }
     }
 }
 

@@ -2,8 +2,7 @@ public import MartletResources
 internal import NIOHTTP1
 
 // A `tenant` that is nil is the caller's own. A read returns nil if the resource or its tenant does not
-// exist. A deletion returns whether it existed, which is false too if an attempt before a failover
-// deleted it.
+// exist.
 extension AdminClient {
     /// Makes the cluster match a manifest, or only plans that; it creates the tenants that are missing.
     public func apply(_ body: ApplyRequest) async throws(AdminError) -> ApplyResponse {
@@ -73,12 +72,6 @@ extension AdminClient {
         try await call(AdminRequest(.PATCH, "tenants", name).with(update))
     }
 
-    /// Deletes a tenant with its keyspaces, topics and users.
-    @discardableResult
-    public func deleteTenant(_ name: String) async throws(AdminError) -> Bool {
-        try await sendIfFound(AdminRequest(.DELETE, "tenants", name)) != nil
-    }
-
     /// Sets the given quotas of a tenant or of one of its users, and removes those that are nil.
     @discardableResult
     public func setQuotas(
@@ -91,29 +84,21 @@ extension AdminClient {
         )
     }
 
-    /// Lists a tenant's keyspaces that the caller may describe.
-    public func keyspaces(in tenant: String?) async throws(AdminError) -> [KeyspaceResource] {
-        try await keyspaces(in: tenant, startingWith: "")
-    }
-
     public func keyspace(
         _ name: String,
         in tenant: String?
     ) async throws(AdminError) -> KeyspaceResource? {
-        try await keyspaces(in: tenant, startingWith: name).first { $0.name == name }
+        guard let stored = try await qualified(name, in: tenant) else { return nil }
+        let listed: [KeyspaceResource] = try await list("keyspaces", search: stored)
+        var keyspace = listed.first { $0.name == stored }
+        keyspace?.name = name
+        return keyspace
     }
 
     public func create(_ keyspace: KeyspaceResource, in tenant: String?) async throws(AdminError) {
         var keyspace = keyspace
         keyspace.name = try await existing(keyspace.name, in: tenant)
         try await send(AdminRequest(.POST, "keyspaces").with(keyspace))
-    }
-
-    @discardableResult
-    public func deleteKeyspace(_ name: String, in tenant: String?) async throws(AdminError) -> Bool
-    {
-        guard let name = try await qualified(name, in: tenant) else { return false }
-        return try await sendIfFound(AdminRequest(.DELETE, "keyspaces", name)) != nil
     }
 
     /// Returns a topic with the settings that were made for it, or nil for those if they are hidden.
@@ -142,12 +127,6 @@ extension AdminClient {
         try await send(
             AdminRequest(.PATCH, "topics", topic.name, query: ["tenant": tenant]).with(body)
         )
-    }
-
-    @discardableResult
-    public func deleteTopic(_ name: String, in tenant: String?) async throws(AdminError) -> Bool {
-        try await sendIfFound(AdminRequest(.DELETE, "topics", name, query: ["tenant": tenant]))
-            != nil
     }
 
     /// Sorted by prefix.
@@ -185,22 +164,6 @@ extension AdminClient {
         try await send(request)
     }
 
-    /// Gives a prefix's keys to the enclosing one, unless that has a risk that is not accepted.
-    @discardableResult
-    public func deleteCachePrefix(
-        _ prefix: String,
-        in tenant: String?,
-        accepting risks: [String]
-    ) async throws(AdminError) -> Bool {
-        let query: [String: String?] = [
-            "prefix": prefix, "tenant": tenant,
-            "accept": risks.isEmpty ? nil : risks.joined(separator: ","),
-        ]
-        var request = AdminRequest(.DELETE, "cache", "prefix", query: query)
-        request.isLong = true
-        return try await sendIfFound(request) != nil
-    }
-
     public func hasUser(_ name: String, in tenant: String?) async throws(AdminError) -> Bool {
         guard let name = try await qualified(name, in: tenant) else { return false }
         let users: [UserResource] = try await list("users", search: name)
@@ -223,12 +186,6 @@ extension AdminClient {
     ) async throws(AdminError) {
         let name = try await existing(name, in: tenant)
         try await send(AdminRequest(.PATCH, "users", name).with(["password": password]))
-    }
-
-    @discardableResult
-    public func deleteUser(_ name: String, in tenant: String?) async throws(AdminError) -> Bool {
-        guard let name = try await qualified(name, in: tenant) else { return false }
-        return try await sendIfFound(AdminRequest(.DELETE, "users", name)) != nil
     }
 
     /// Lists a tenant's ACLs, each in the form of `ACLRule.normalized`; `search` is part of a description.
@@ -259,9 +216,7 @@ extension AdminClient {
     /// Below the API's limit for a search, at which a name is cut.
     private static let searchLengthMax = 200
 
-    private func sendIfFound(_ request: AdminRequest) async throws(AdminError) -> AdminResponse? {
-        var request = request
-        request.needsSafeDefaults = request.method == .DELETE
+    func sendIfFound(_ request: AdminRequest) async throws(AdminError) -> AdminResponse? {
         do throws(AdminError) {
             return try await send(request)
         } catch {
@@ -291,19 +246,6 @@ extension AdminClient {
             query["cursor"] = cursor
         }
         return items
-    }
-
-    private func keyspaces(
-        in tenant: String?,
-        startingWith start: String
-    ) async throws(AdminError) -> [KeyspaceResource] {
-        guard let prefix = try await qualified("", in: tenant) else { return [] }
-        let listed: [KeyspaceResource] = try await list("keyspaces", search: prefix + start)
-        return listed.compactMap { keyspace in
-            var local = keyspace
-            local.name = String(keyspace.name.dropFirst(prefix.count))
-            return keyspace.name.hasPrefix(prefix) && !local.name.contains("/") ? local : nil
-        }
     }
 
     /// Returns the caller's name for a keyspace or user of a tenant, or nil if there is no such tenant.

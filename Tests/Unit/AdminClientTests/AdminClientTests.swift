@@ -94,7 +94,7 @@ import Testing
     @Test func aMissingTenantDoesNotBecomePartOfAUsersName() async throws {
         let node = FakeNode()
         try await withClient(of: node) { client in
-            let existed = try await client.deleteUser("bob", in: "gone")
+            let existed = try await client.delete(.user("bob", tenant: "gone"))
             #expect(!existed)
             let error = await #expect(throws: AdminError.self) {
                 try await client.createUser("bob", password: "p", in: "gone")
@@ -120,7 +120,7 @@ import Testing
     func anOutdatedNodeGetsNoDeletionOrManifest(version: String, isRefused: Bool) async throws {
         let node = FakeNode(version: version)
         try await withClient(of: node) { client in
-            _ = try? await client.deleteTenant("a")
+            _ = try? await client.delete(.tenant("a"))
             let error = await #expect(throws: AdminError.self) {
                 try await client.apply(ApplyRequest(Manifest(tenants: []), prune: false))
             }

@@ -176,7 +176,7 @@ let limitTables: [String: String] = [
     client name | \(bytes: MartletCacheFront.Limits.clientNameBytes)
     pattern | \(bytes: ScanOptions.patternBytesMax)
     prefixes of a tenant, besides the empty one | \(n: CachePrefixResource.countMax), of \(bytes: MartletCacheFront.Limits.prefixBytes) each
-    write-back delay | \(ms: MartletCacheFront.Limits.delayMilliseconds.lowerBound) to \(ms: MartletCacheFront.Limits.delayMilliseconds.upperBound)
+    write-back delay | \(ms: CachePrefixResource.delayRangeMs.lowerBound) to \(ms: CachePrefixResource.delayRangeMs.upperBound)
     """,
     "durable": """
     what a command or transaction writes to one partition | \(bytes: MartletCacheStore.RowSet.unitBytesMax) and \(n: MartletCacheStore.RowSet.unitRowsMax) rows; a sorted set's member has two

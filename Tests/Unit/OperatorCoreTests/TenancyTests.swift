@@ -1,6 +1,7 @@
 import FoundationEssentials
 import MartletJSON
 import MartletKubernetes
+import MartletResources
 import Testing
 
 @testable import MartletOperatorCore
@@ -111,6 +112,19 @@ import Testing
         }
         let spec = try tenant("ops/default", []).spec
         #expect(reason { _ = try spec?.resource(named: "default") } == .invalidSpec)
+    }
+
+    @Test func aSpecGivesItsFieldsToTheResource() throws {
+        func topics(_ fields: JSONValue) throws -> [TopicResource]? {
+            var spec: JSONValue = ["clusterRef": ["name": "demo"]]
+            spec.fill(from: fields)
+            let topic: Topic = try resource("a/t", spec)
+            return try topic.decodedSpec.get().resource(named: "t", in: "acme").topics
+        }
+        let expected = TopicResource(name: "t", partitions: 2, settings: ["a": "1", "b": "true"])
+        #expect(try topics(["partitions": 2, "settings": ["a": 1, "b": true]]) == [expected])
+        let invalid: [JSONValue] = [["partitions": "x"], ["replicas": 0], ["settings": ["a": [1]]]]
+        for fields in invalid { #expect(reason { _ = try topics(fields) } == .invalidSpec) }
     }
 
     @Test func aBackupFailsAfterItsLastAttempt() {

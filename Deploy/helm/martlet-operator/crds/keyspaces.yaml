@@ -62,14 +62,8 @@ spec:
                   description: The keyspace's name, if it is not metadata.name.
                   maxLength: 63
                   pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
-                replicas: {type: integer, enum: [3, 5]}
-                regions:
-                  type: array
-                  description: The regions that may hold its replicas.
-                  maxItems: 100
-                  x-kubernetes-list-type: set
-                  items: {type: string, minLength: 1, maxLength: 255}
-                leaderRegion: {type: string, maxLength: 255}
+                # generated
+                # end
                 deletionPolicy:
                   type: string
                   description: Whether deleting this resource also deletes the keyspace and its keys.

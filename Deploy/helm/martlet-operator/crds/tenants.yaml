@@ -70,14 +70,8 @@ spec:
                   type: object
                   description: Limits of the whole tenant, such as 500 or 10Gi. Rates are per second.
                   properties:
-                    request-rate: {x-kubernetes-int-or-string: true}
-                    write-rate: {x-kubernetes-int-or-string: true}
-                    read-rate: {x-kubernetes-int-or-string: true}
-                    connections: {x-kubernetes-int-or-string: true}
-                    watches: {x-kubernetes-int-or-string: true}
-                    storage: {x-kubernetes-int-or-string: true}
-                    partitions: {x-kubernetes-int-or-string: true}
-                    keyspaces: {x-kubernetes-int-or-string: true}
+                    # generated
+                    # end
                 suspended:
                   type: boolean
                   description: Rejects all of its clients, and keeps its data.

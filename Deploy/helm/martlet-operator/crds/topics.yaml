@@ -63,17 +63,8 @@ spec:
                   description: The topic's name, if it is not metadata.name.
                   maxLength: 249
                   pattern: "^[A-Za-z0-9._-]+$"
-                partitions:
-                  type: integer
-                  description: It can only be increased.
-                  minimum: 1
-                  maximum: 2147483647
-                replicas: {type: integer, minimum: 1, maximum: 32767}
-                settings:
-                  type: object
-                  description: Topic settings, such as retention.ms. If given, they replace the topic's own.
-                  maxProperties: 100
-                  additionalProperties: {x-kubernetes-preserve-unknown-fields: true}
+                # generated
+                # end
                 deletionPolicy:
                   type: string
                   description: Whether deleting this resource also deletes the topic and its records.

@@ -102,11 +102,8 @@ spec:
                   type: object
                   description: The user's limits on each node, such as 500 or 10Mi. Rates are per second.
                   properties:
-                    request-rate: {x-kubernetes-int-or-string: true}
-                    write-rate: {x-kubernetes-int-or-string: true}
-                    read-rate: {x-kubernetes-int-or-string: true}
-                    connections: {x-kubernetes-int-or-string: true}
-                    watches: {x-kubernetes-int-or-string: true}
+                    # generated
+                    # end
                 deletionPolicy:
                   type: string
                   description: Whether deleting this resource also deletes the login, its ACLs and its Secret.

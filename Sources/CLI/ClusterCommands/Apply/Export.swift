@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletAdminClient
 import MartletCLISupport
+import MartletJSON
 import MartletKeyspaceModel
 import MartletResources
 
@@ -37,6 +38,18 @@ struct Export: AsyncParsableCommand {
     }
 }
 
+extension DeclaredResource {
+    /// The fields that have a value, as `ManifestFile` reads them.
+    var exported: OutputValue {
+        .fields(
+            Self.fields.compactMap { field in
+                guard let value = self[field], value != .array([]) else { return nil }
+                return OutputValue.Field(name: field.kebabCaseName, value: OutputValue(value))
+            }
+        )
+    }
+}
+
 extension TenantResource {
     /// The tenant as `ManifestFile` reads it.
     fileprivate var document: OutputValue {
@@ -47,8 +60,8 @@ extension TenantResource {
             "quotas": quotas.map(Self.document(ofQuotas:)),
             "user-quotas": userQuotas.map { .sorted($0.mapValues(Self.document(ofQuotas:))) },
             "users": .items(users, document(ofUser:)),
-            "keyspaces": .items(keyspaces, Self.document(ofKeyspace:)),
-            "topics": .items(topics, Self.document(ofTopic:)),
+            "keyspaces": .items(keyspaces, \.exported),
+            "topics": .items(topics, \.exported),
             "cache-prefixes": .items(cachePrefixes, Self.document(ofPrefix:)),
             "acls": .items(acls, Self.document(ofACL:)),
         ])
@@ -67,31 +80,12 @@ extension TenantResource {
         return ["name": .text(user.name), "initial-password-file": .text(file)]
     }
 
-    private static func document(ofKeyspace keyspace: KeyspaceResource) -> OutputValue {
-        .present([
-            "name": .text(keyspace.name), "replicas": .integer(keyspace.replicas),
-            "regions": .nonEmpty(keyspace.regions),
-            "leader-region": .optional(keyspace.leaderRegion),
-        ])
-    }
-
-    private static func document(ofTopic topic: TopicResource) -> OutputValue {
-        .present([
-            "name": .text(topic.name), "partitions": .integer(topic.partitions),
-            "replicas": .integer(topic.replicas),
-            "settings": .sorted((topic.settings ?? [:]).mapValues(OutputValue.text)),
-        ])
-    }
-
+    /// Shows the flags that the mode has even if they are off, so that applying the file turns them off.
     private static func document(ofPrefix prefix: CachePrefixResource) -> OutputValue {
-        .present([
-            "prefix": .text(prefix.name), "mode": .text(prefix.mode.rawValue),
-            "keyspace": .optional(prefix.keyspace), "delay-ms": .integer(prefix.delayMs),
-            "compact": prefix.mode.hasKeyspace ? .flag(prefix.compact == true) : nil,
-            "clearable": prefix.mode == .volatile ? nil : .flag(prefix.clearable == true),
-            "partitions": .integer(prefix.partitions), "replicas": .integer(prefix.replicas),
-            "regions": .nonEmpty(prefix.regions), "leader-region": .optional(prefix.leaderRegion),
-        ])
+        var shown = prefix
+        shown.compact = prefix.mode.hasKeyspace ? prefix.compact == true : nil
+        shown.clearable = prefix.mode == .volatile ? nil : prefix.clearable == true
+        return shown.exported
     }
 
     private static func document(ofACL acl: ACLRule) -> OutputValue {

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import MartletCLISupport
+import MartletJSON
 import MartletKeyspaceModel
 import MartletNodeSettings
 import MartletResources
@@ -59,9 +60,9 @@ struct ManifestFile {
         tenant.regions = try field["regions"]?.texts()
         tenant.quotas = try field["quotas"].map(quotas)
         if let users = field["user-quotas"] { tenant.userQuotas = try userQuotas(users) }
-        tenant.keyspaces = try field["keyspaces"]?.items().map(keyspace)
-        tenant.topics = try field["topics"]?.items().map(topic)
-        tenant.cachePrefixes = try field["cache-prefixes"]?.items().map(cachePrefix)
+        tenant.keyspaces = try field["keyspaces"]?.resources()
+        tenant.topics = try field["topics"]?.resources()
+        tenant.cachePrefixes = try field["cache-prefixes"]?.resources()
         tenant.users = try field["users"]?.items().map(user)
         tenant.acls = try field["acls"]?.items().map(acls).flatMap(\.self)
         try field.check(tenant.validate)
@@ -77,15 +78,12 @@ struct ManifestFile {
     private func quotas(_ field: YAMLField) throws(CLIError) -> QuotaLimits {
         var limits: QuotaLimits = [:]
         for (name, value) in try field.entries() {
-            let text = try value.argument()
+            let amount = try value.argument()
             let limit: QuotaLimit
             do throws(CLIError) {
-                limit = try QuotaArgument.limit("\(name)=\(text)")
+                limit = try QuotaArgument.limit(name, amount, in: .manifest)
             } catch {
-                throw value.invalid(
-                    error.cause.replacing("NAME=VALUE with ", with: ""),
-                    fix: error.fix.replacing("=", with: ": ")
-                )
+                throw value.invalid(error.cause, fix: error.fix)
             }
             guard limits.updateValue(limit.value, forKey: limit.name) == nil else {
                 throw value.invalid(
@@ -95,56 +93,6 @@ struct ManifestFile {
             }
         }
         return limits
-    }
-
-    private func keyspace(_ field: YAMLField) throws(CLIError) -> KeyspaceResource {
-        try field.expectFields(["name", "replicas", "regions", "leader-region"])
-        let keyspace = try KeyspaceResource(
-            name: field.required("name", example: "orders").text(),
-            replicas: (field["replicas"]?.integer(in: 3...5)).map(Int64.init),
-            regions: field["regions"]?.texts(),
-            leaderRegion: field["leader-region"]?.text()
-        )
-        try field.check(keyspace.validate)
-        return keyspace
-    }
-
-    private func topic(_ field: YAMLField) throws(CLIError) -> TopicResource {
-        try field.expectFields(["name", "partitions", "replicas", "settings"])
-        var topic = try TopicResource(
-            name: field.required("name", example: "orders").text(),
-            partitions: (field["partitions"]?.integer(in: 1...Int(Int32.max))).map(Int32.init),
-            replicas: (field["replicas"]?.integer(in: 1...Int(Int16.max))).map(Int16.init)
-        )
-        if let settings = try field["settings"]?.entries() {
-            topic.settings = [:]
-            for (name, value) in settings { topic.settings?[name] = try value.argument() }
-        }
-        try field.check(topic.validate)
-        return topic
-    }
-
-    private func cachePrefix(_ field: YAMLField) throws(CLIError) -> CachePrefixResource {
-        try field.expectFields([
-            "prefix", "mode", "keyspace", "delay-ms", "compact", "clearable", "partitions",
-            "replicas", "regions", "leader-region",
-        ])
-        let modes = CachePrefixResource.Mode.allCases.map(\.rawValue)
-        let mode = try field.required("mode", example: "durable").choice(among: modes)
-        var prefix = try CachePrefixResource(
-            field.required("prefix", example: "'orders:'").text(),
-            mode: .init(rawValue: mode) ?? .volatile
-        )
-        prefix.keyspace = try field["keyspace"]?.text()
-        prefix.delayMs = try field["delay-ms"]?.integer(in: 1...Int(Int32.max))
-        prefix.compact = try field["compact"]?.flag()
-        prefix.clearable = try field["clearable"]?.flag()
-        prefix.partitions = try field["partitions"]?.integer(in: 1...Int(Int32.max))
-        prefix.replicas = try (field["replicas"]?.integer(in: 3...5)).map(Int64.init)
-        prefix.regions = try field["regions"]?.texts()
-        prefix.leaderRegion = try field["leader-region"]?.text()
-        try field.check(prefix.validate)
-        return prefix
     }
 
     /// A password is never in the file itself, which is meant for version control.
@@ -244,6 +192,41 @@ struct ManifestFile {
 extension YAMLField {
     fileprivate func texts() throws(CLIError) -> [String] {
         try items().map { (item) throws(CLIError) in try item.text() }
+    }
+
+    /// Reads a list of resources, each with the fields of its descriptor.
+    func resources<Resource: DeclaredResource>() throws(CLIError) -> [Resource] {
+        try items().map { (item) throws(CLIError) in
+            try item.expectFields(Resource.fields.map(\.kebabCaseName))
+            var values: [String: JSONValue] = [:]
+            for field in Resource.fields {
+                let name = field.kebabCaseName
+                let given =
+                    try field.presence == .required
+                    ? item.required(name, example: field.example) : item[name]
+                values[field.name] = try given?.value(field.kind)
+            }
+            guard let resource = try? Resource(values: values) else {
+                preconditionFailure("a field's kind allows a value that its property cannot hold")
+            }
+            try item.check(resource.validate)
+            return resource
+        }
+    }
+
+    private func value(_ kind: ResourceField.Kind) throws(CLIError) -> JSONValue {
+        switch kind {
+        case .string: return .string(try text())
+        case .choice(let words): return .string(try choice(among: words))
+        case .bool: return .bool(try flag())
+        case .integer(let range, _):
+            return .integer(try integer(in: Int(range.lowerBound)...Int(range.upperBound)))
+        case .stringList, .stringSet: return .strings(try texts())
+        case .stringMap:
+            var map: [String: String] = [:]
+            for (name, value) in try entries() { map[name] = try value.argument() }
+            return .texts(map)
+        }
     }
 
     /// Gives a resource's error this field's place in the file.

@@ -4,11 +4,16 @@ import MartletUserInput
 
 /// Reads and writes quotas as `NAME=VALUE`.
 enum QuotaArgument {
+    /// Where a quota is written, which decides how an error spells the fix.
+    enum Syntax { case argument, manifest }
+
     /// Parses the arguments; a quota that is given twice is an error.
     static func limits(_ arguments: [String]) throws(CLIError) -> [QuotaLimit] {
         var limits: [QuotaLimit] = []
         for argument in arguments {
-            let limit = try limit(argument)
+            let name = argument.prefix { $0 != "=" }
+            let amount = argument[name.endIndex...].dropFirst()
+            let limit = try limit(String(name), String(amount), in: .argument)
             guard !limits.contains(where: { $0.name == limit.name }) else {
                 throw CLIError(
                     failure: "the \(limit.name) quota is given twice",
@@ -48,23 +53,26 @@ enum QuotaArgument {
         return amount + (kind?.isRate == true ? "/s" : "")
     }
 
-    /// Parses one `NAME=VALUE`.
-    static func limit(_ argument: String) throws(CLIError) -> QuotaLimit {
-        let parts = argument.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-        let kind = try kind(named: String(parts[0]))
-        var text = parts.count == 2 ? parts[1].drop(while: \.isWhitespace) : ""
+    static func limit(
+        _ name: String,
+        _ amount: String,
+        in syntax: Syntax
+    ) throws(CLIError) -> QuotaLimit {
+        let kind = try kind(named: name)
+        var text = amount.drop(while: \.isWhitespace)
         if kind.isRate, text.hasSuffix("/s") { text = text.dropLast(2) }
         // `Mb` and `Mb/s` usually mean bits.
         let isBits = text.hasSuffix("b") && text.contains(where: \.isUppercase)
         let value = kind.isSize ? ByteSize.bytes(in: String(text)) : Int(text)
         guard let value, value > 0, !isBits else {
+            let (form, separator) = syntax == .argument ? ("NAME=VALUE with ", "=") : ("", ": ")
             throw CLIError(
-                failure: "invalid quota '\(argument)'",
+                failure: "invalid quota '\(amount.isEmpty ? name : "\(name)=\(amount)")'",
                 cause: value == 0
                     ? "a quota is at least 1; 'martlet quota remove' lifts it"
-                    : "expected NAME=VALUE with a positive whole number"
+                    : "expected \(form)a positive whole number"
                         + (kind.isSize ? " of bytes, KiB, MiB, GiB, TiB, KB, MB, GB or TB" : ""),
-                fix: "\(kind.name)=\(kind.isSize ? "10MiB" : "100")"
+                fix: kind.name + separator + (kind.isSize ? "10MiB" : "100")
             )
         }
         return QuotaLimit(name: kind.name, value: UInt64(value))

@@ -222,7 +222,7 @@ extension BackupCommand {
             guard try location.isCluster() else { return try await delete(in: location.store) }
             try await location.http.withClient { client in
                 guard try approve(await client.planDeletion(ofBackup: id)) else { return }
-                try await client.deleteBackup(id, accepting: confirmation.acceptedRisks)
+                try await client.delete(.backup(id), accepting: confirmation.acceptedRisks)
                 output.show(["id": .text(id)], message: "deleted backup \(id)")
             }
         }

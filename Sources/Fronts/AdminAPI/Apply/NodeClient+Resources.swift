@@ -56,15 +56,10 @@ extension NodeClient {
     }
 
     func update(_ keyspace: KeyspaceResource, named name: String) async throws {
-        let policy = KeyspacePolicy(
-            replicas: keyspace.replicas ?? 0,
-            regions: keyspace.regions ?? [],
-            leaderRegion: keyspace.leaderRegion ?? ""
-        )
         try await perform(
             SetKeyspacePolicyRequest(
                 name: name,
-                policy: policy,
+                policy: keyspace.policy ?? KeyspacePolicy(),
                 setReplicas: keyspace.replicas != nil,
                 setRegions: keyspace.regions != nil,
                 setLeaderRegion: keyspace.leaderRegion != nil

@@ -109,7 +109,7 @@ struct PrefixRule: Sendable, Equatable, Codable {
         guard mode == .writeBack else {
             return delayMs == nil ? nil : "only write-back has a delay"
         }
-        let range = Limits.delayMilliseconds
+        let range = CachePrefixResource.delayRangeMs
         return delayMs.map(range.contains) == true
             ? nil : "write-back needs a delay of \(range.lowerBound) to \(range.upperBound) ms"
     }

@@ -3,6 +3,7 @@ import MartletBackup
 import MartletClientCore
 import MartletKubernetes
 import MartletOperatorCore
+import MartletResources
 import MartletUserInput
 
 /// Starts a backup job on a node, follows it, and starts another if it is lost.
@@ -77,7 +78,7 @@ struct BackupReconciler: Reconciler {
         }
         try await environment.withAdmin(of: cluster) { admin, _ in
             try await environment.discard(.backup(id), for: backup, admin) {
-                try await admin.deleteBackup(id, accepting: $0)
+                try await admin.delete(.backup(id), accepting: $0)
             }
         }
     }

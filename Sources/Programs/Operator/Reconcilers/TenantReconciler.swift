@@ -48,7 +48,7 @@ struct TenantReconciler: Reconciler {
         else { return }
         try await environment.withAdmin(of: cluster) { admin, _ in
             try await environment.discard(.tenant(name), for: tenant, admin) { _ in
-                try await admin.deleteTenant(name)
+                try await admin.delete(.tenant(name))
             }
         }
     }

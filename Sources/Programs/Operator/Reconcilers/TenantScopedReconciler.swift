@@ -36,25 +36,15 @@ extension ManagedSpec {
         try object.requireApproval(of: plan)
         try await session.admin.apply(plan, of: desired)
     }
-}
-
-extension KeyspaceSpec: ManagedSpec {
-    static func target(_ name: String, in tenant: String) -> Deletable {
-        .keyspace(name, tenant: tenant)
-    }
 
     static func delete(_ name: String, _ session: TenantSession) async throws {
-        try await session.admin.deleteKeyspace(name, in: session.tenant)
+        try await session.admin.delete(target(name, in: session.tenant))
     }
 }
 
-extension TopicSpec: ManagedSpec {
+extension DeclaredSpec: ManagedSpec {
     static func target(_ name: String, in tenant: String) -> Deletable {
-        .topic(name, tenant: tenant)
-    }
-
-    static func delete(_ name: String, _ session: TenantSession) async throws {
-        try await session.admin.deleteTopic(name, in: session.tenant)
+        Resource.target(name, in: tenant)
     }
 }
 

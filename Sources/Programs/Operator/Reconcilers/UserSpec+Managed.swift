@@ -50,7 +50,7 @@ extension UserSpec: ManagedSpec {
     static func delete(_ name: String, _ session: TenantSession) async throws {
         guard try await session.admin.tenant(session.tenant) != nil else { return }
         try await requireOtherThanOperator(name, session)
-        try await session.admin.deleteUser(name, in: session.tenant)
+        try await session.admin.delete(target(name, in: session.tenant))
         try await setRules(acls: [], quotas: [:], of: name, session) { _ in }
     }
 

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import MartletAdminClient
 import MartletClientCore
+import MartletResources
 import NIOSSL
 
 /// Turns the `provider "martlet"` block and the environment into a client's configuration.

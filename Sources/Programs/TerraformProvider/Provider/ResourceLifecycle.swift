@@ -53,7 +53,7 @@ struct ResourceLifecycle: Sendable {
             return ImportResponse(diagnostics: [problem.asError])
         }
         for attribute in type.attributes where state[attribute.name] == .null {
-            if case .defaulted(let value) = attribute.presence { state[attribute.name] = value }
+            state[attribute.name] = attribute.defaultValue
         }
         return ImportResponse(importedResources: [
             ImportedResource(typeName: type.typeName, state: encode(state))
@@ -184,9 +184,9 @@ extension ResourceLifecycle {
     }
 
     /// A deletion has no configuration, so its consent must be in the state.
-    private func requireConsent(toDelete prior: Object?) throws(Problem) {
+    private func requireConsent(toDelete prior: Object?) throws {
         guard let prior else { return }
-        let plan = LossPlan("delete", risks: type.deletionRisks(prior))
+        let plan = LossPlan("delete", risks: try type.deletionRisks(prior))
         try requireConsent(to: plan, in: prior, "first apply it with accept = ")
     }
 
@@ -229,7 +229,7 @@ extension ResourceLifecycle {
         for attribute in type.attributes where config[attribute.name] == .null {
             switch attribute.presence {
             case .required, .optional: break
-            case .defaulted(let value): planned[attribute.name] = value
+            case .defaulted: planned[attribute.name] = attribute.defaultValue
             case .unmanaged, .computed: planned[attribute.name] = prior?[attribute.name] ?? .unknown
             }
         }

@@ -50,9 +50,9 @@ protocol ResourceType: Sendable {
     func deletionTarget(_ state: Object) -> Deletable?
 
     /// The risks of `delete`, which follow from the state alone.
-    func deletionRisks(_ state: Object) -> [LossPlan.Risk]
+    func deletionRisks(_ state: Object) throws -> [LossPlan.Risk]
 
-    /// Returns a warning if the resource was only removed from the state.
+    /// Returns a warning if the resource was only removed from the state, as by default one without a target is.
     func delete(_ state: Object, _ client: AdminClient) async throws -> Problem?
 }
 
@@ -92,6 +92,14 @@ extension ResourceType {
     func deletionTarget(_ state: Object) -> Deletable? { nil }
 
     func deletionRisks(_ state: Object) -> [LossPlan.Risk] { [] }
+
+    func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
+        guard let target = deletionTarget(state) else {
+            return keptWarning(state["id"].string ?? "")
+        }
+        try await client.delete(target, accepting: state["accept"].strings)
+        return nil
+    }
 
     func alreadyExists(_ id: String) -> Problem {
         let quoted = "'" + id.replacing("'", with: #"'\''"#) + "'"
@@ -134,6 +142,16 @@ extension Object {
 
     /// Empty if it is not known yet.
     var name: String { self["name"].string ?? "" }
+
+    /// The cluster would store an empty region as none, and the state would then never match the configuration.
+    func validateLeaderRegion() throws(Problem) {
+        guard self["leader_region"] == .string("") else { return }
+        throw Problem(
+            "Invalid leader_region",
+            "Omit it, or set it to null, to let any region lead.",
+            attribute: "leader_region"
+        )
+    }
 
     /// Checks an attribute that names users.
     ///

@@ -13,37 +13,11 @@ struct ACLType: ResourceType {
     let summary = "The operations that one user is allowed or denied on one resource."
     let idFormat = "TENANT,USER,allow|deny,HOST,RESOURCE_TYPE,literal|prefix,RESOURCE_NAME"
 
-    let attributes: [Attribute] = [
-        .tenant,
-        Attribute("user", .string, .required, "A user of the tenant, or `*` for all."),
-        Attribute("operations", .stringSet, .required, "One or more of \(code(operations))."),
-        Attribute("resource_type", .string, .required, "One of \(code(resourceTypes))."),
-        Attribute(
-            "resource_name",
-            .string,
-            .optional,
-            "A name, or `*` for all. Every type but `cluster` needs one."
-        ),
-        Attribute(
-            "prefix",
-            .bool,
-            .defaulted(.bool(false)),
-            "Whether it covers all names that start with `resource_name`. Default: `false`."
-        ),
-        Attribute(
-            "deny",
-            .bool,
-            .defaulted(.bool(false)),
-            "Whether it denies the operations instead of allowing them. Default: `false`."
-        ),
-        Attribute(
-            "host",
-            .string,
-            .defaulted(.string("*")),
-            "The client's IP address. Default: `*`, for all."
-        ),
-        .accept,
-    ]
+    let attributes: [Attribute] =
+        [.tenant] + ACLRule.fields.filter { $0.name != "operation" } + [
+            Attribute("operations", .stringSet, .required, "One or more of \(code(operations))."),
+            .accept,
+        ]
 
     /// The cluster has no name, so its ID ends with the resource type.
     func id(of object: Object) -> [Value] {
@@ -90,11 +64,6 @@ struct ACLType: ResourceType {
         )
         guard let typeName = config["resource_type"].string else { return }
         let (type, name) = (ACLRule.ResourceType(rawValue: typeName), config["resource_name"])
-        try require(
-            type != nil,
-            "resource_type",
-            "Expected one of \(Self.resourceTypes.joined(separator: ", "))."
-        )
         guard type != .cluster else {
             try require(name.string == nil, "resource_name", "The cluster has no name: omit it.")
             return try require(!config["prefix"].isTrue, "prefix", "The cluster has no name.")
@@ -114,8 +83,8 @@ struct ACLType: ResourceType {
     /// A denial that becomes narrower widens access, and so does a permission that loses its host.
     func review(_ change: inout ResourceChange, _ client: AdminClient?) async throws {
         guard let prior = change.prior, Value.map(change.planned.attributes).isKnown else { return }
-        let new = rules(of: change.planned)
-        let risks = rules(of: prior).filter { !new.contains($0) }
+        let new = try rules(of: change.planned)
+        let risks = try rules(of: prior).filter { !new.contains($0) }
             .flatMap { LossPlan(dropping: $0).risks }
         change.losses = LossPlan(change.losses.action, risks: risks)
         guard !prior["deny"].isTrue, change.config["host"] == .null,
@@ -125,14 +94,14 @@ struct ACLType: ResourceType {
         change.losses.add(.loss, LossPlan.accessRisk, text, fix: "set host")
     }
 
-    func deletionRisks(_ state: Object) -> [LossPlan.Risk] {
-        rules(of: state).flatMap { LossPlan(dropping: $0).risks }
+    func deletionRisks(_ state: Object) throws -> [LossPlan.Risk] {
+        try rules(of: state).flatMap { LossPlan(dropping: $0).risks }
     }
 
     func read(_ state: Object, _ client: AdminClient) async throws -> Object? {
-        let wanted = rule(of: state, .all)
+        let wanted = try rule(of: state, .all)
         let operations = try await client.acls(in: state.tenant, search: wanted.user)
-            .filter { $0 == rule(of: state, $0.operation) }.map(\.operation.rawValue)
+            .filter { try $0 == rule(of: state, $0.operation) }.map(\.operation.rawValue)
         return operations.isEmpty ? nil : ["operations": Value(set: operations)]
     }
 
@@ -145,7 +114,7 @@ struct ACLType: ResourceType {
         from prior: Object,
         _ client: AdminClient
     ) async throws -> Object {
-        let (planned, new) = (change.planned, rules(of: change.planned))
+        let (planned, new) = try (change.planned, rules(of: change.planned))
         // The same operations are what an attempt that failed half way leaves.
         if planned["id"] != prior["id"], let found = try await read(planned, client),
             Set(found["operations"].strings) != Set(planned["operations"].strings)
@@ -166,21 +135,14 @@ struct ACLType: ResourceType {
         return nil
     }
 
-    private func rules(of object: Object) -> [ACLRule] {
-        object["operations"].strings.compactMap(ACLRule.Operation.init).map { rule(of: object, $0) }
+    private func rules(of object: Object) throws -> [ACLRule] {
+        try object["operations"].strings.compactMap(ACLRule.Operation.init).map {
+            try rule(of: object, $0)
+        }
     }
 
-    private func rule(of object: Object, _ operation: ACLRule.Operation) -> ACLRule {
-        var rule = ACLRule(
-            user: object["user"].string ?? "",
-            operation: operation,
-            resourceType: object["resource_type"].string.flatMap(ACLRule.ResourceType.init)
-                ?? .topic,
-            resourceName: object["resource_name"].string
-        )
-        (rule.prefix, rule.deny) = (object["prefix"].isTrue, object["deny"].isTrue)
-        rule.host = object["host"].string
-        return rule.normalized
+    private func rule(of object: Object, _ operation: ACLRule.Operation) throws -> ACLRule {
+        try ACLRule(object.merging(["operation": .string(operation.rawValue)])).normalized
     }
 
     private static func code(_ words: [String]) -> String {

@@ -8,38 +8,14 @@ struct KeyspaceType: ResourceType {
     let noun = "keyspace"
     let summary = "A keyspace of the etcd API, and its placement."
     let holdsData = true
-
-    let attributes: [Attribute] = [
-        .tenant,
-        Attribute("name", .string, .required, "The keyspace's name.", isIdentity: true),
-        Attribute(
-            "replicas",
-            .integer(3...5),
-            .unmanaged,
-            "3 or 5. If it is omitted, a new keyspace gets the cluster's default and an existing "
-                + "one keeps its count."
-        ),
-        Attribute(
-            "regions",
-            .stringSet,
-            .defaulted(.list([])),
-            "The only regions that may hold replicas. Default: those of the tenant.",
-            risk: LossPlan.regionRisk
-        ),
-        Attribute("leader_region", .string, .optional, "The region that should lead."),
-        .accept,
-    ]
+    let attributes: [Attribute] = [.tenant] + KeyspaceResource.fields + [.accept]
 
     func validate(_ config: Object) throws(Problem) {
-        let keyspace = resource(config)
-        try Problem.check("replicas") { try keyspace.validatePolicy() }
-        if config["name"].isKnown { try Problem.check("name") { try keyspace.validate() } }
-        guard config["leader_region"] == .string("") else { return }
-        throw Problem(
-            "Invalid leader_region",
-            "Omit it, or set it to null, to let any region lead.",
-            attribute: "leader_region"
-        )
+        try Problem.check("replicas") { try KeyspaceResource(config).validatePolicy() }
+        if config["name"].isKnown {
+            try Problem.check("name") { try KeyspaceResource(config).validate() }
+        }
+        try config.validateLeaderRegion()
     }
 
     func read(_ state: Object, _ client: AdminClient) async throws -> Object? {
@@ -50,14 +26,11 @@ struct KeyspaceType: ResourceType {
         if state["regions"].elements.isEmpty {
             keyspace.omitRegions(inheritedFrom: tenant?.regions ?? [])
         }
-        return [
-            "replicas": Value(keyspace.replicas), "regions": Value(set: keyspace.regions ?? []),
-            "leader_region": Value(keyspace.leaderRegion),
-        ]
+        return try keyspace.state()
     }
 
     func create(_ change: ResourceChange, _ client: AdminClient) async throws {
-        try await client.create(resource(change.planned), in: change.planned.tenant)
+        try await client.create(KeyspaceResource(change.planned), in: change.planned.tenant)
     }
 
     func update(
@@ -65,7 +38,7 @@ struct KeyspaceType: ResourceType {
         from prior: Object,
         _ client: AdminClient
     ) async throws -> Object {
-        var keyspace = resource(change.planned)
+        var keyspace = try KeyspaceResource(change.planned)
         // Nil would keep the region.
         keyspace.leaderRegion = keyspace.leaderRegion ?? ""
         var desired = TenantResource(name: prior.tenant)
@@ -76,20 +49,5 @@ struct KeyspaceType: ResourceType {
 
     func deletionTarget(_ state: Object) -> Deletable? {
         state.name == Self.permanent ? nil : .keyspace(state.name, tenant: state.tenant)
-    }
-
-    func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
-        guard state.name != Self.permanent else { return keptWarning(state["id"].string ?? "") }
-        try await client.deleteKeyspace(state.name, in: state.tenant)
-        return nil
-    }
-
-    private func resource(_ object: Object) -> KeyspaceResource {
-        KeyspaceResource(
-            name: object.name,
-            replicas: object["replicas"].integer,
-            regions: object["regions"].strings,
-            leaderRegion: object["leader_region"].string
-        )
     }
 }

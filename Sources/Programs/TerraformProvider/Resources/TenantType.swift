@@ -1,4 +1,5 @@
 import MartletAdminClient
+import MartletJSON
 import MartletResources
 
 /// `martlet_tenant`.
@@ -15,27 +16,27 @@ struct TenantType: ResourceType {
         Attribute(
             "admins",
             .stringSet,
-            .defaulted(.list([])),
+            .defaulted([]),
             "The users that may do everything in the tenant. Default: none."
         ),
         Attribute(
             "regions",
             .stringSet,
-            .defaulted(.list([])),
+            .defaulted([]),
             "The only regions that may hold its data. Default: all.",
             risk: LossPlan.regionRisk
         ),
         Attribute(
             "suspended",
             .bool,
-            .defaulted(.bool(false)),
+            .defaulted(false),
             "Whether all its clients are rejected. Default: `false`.",
             risk: LossPlan.accessRisk
         ),
         Attribute(
             "force_destroy",
             .bool,
-            .defaulted(.bool(false)),
+            .defaulted(false),
             "Whether to delete it even if it still has topics, or keyspaces other than `default`. "
                 + "Default: `false`."
         ),
@@ -115,7 +116,7 @@ struct TenantType: ResourceType {
                     + "Delete the keys first, or apply accept = \([risk])."
             )
         }
-        try await client.deleteTenant(state.name)
+        try await client.delete(.tenant(state.name))
         return nil
     }
 }

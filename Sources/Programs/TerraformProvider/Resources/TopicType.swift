@@ -9,36 +9,10 @@ struct TopicType: ResourceType {
     let noun = "topic"
     let summary = "A topic of the Kafka protocol."
     let holdsData = true
-
-    let attributes: [Attribute] = [
-        .tenant,
-        Attribute("name", .string, .required, "The topic's name.", isIdentity: true),
-        Attribute(
-            "partitions",
-            .integer(1...Int64(Int32.max)),
-            .unmanaged,
-            "The partition count, which can only be increased. If it is omitted, a new topic gets "
-                + "the cluster's default and an existing one keeps its count."
-        ),
-        Attribute(
-            "replicas",
-            .integer(1...Int64(Int16.max)),
-            .unmanaged,
-            "The replicas of each partition. If it is omitted, a new topic gets the cluster's "
-                + "default and an existing one keeps its count."
-        ),
-        Attribute(
-            "settings",
-            .stringMap,
-            .defaulted(.map([:])),
-            "Topic settings such as `retention.ms`. Those that it lacks have their defaults."
-        ),
-        .accept,
-    ]
+    let attributes: [Attribute] = [.tenant] + TopicResource.fields + [.accept]
 
     func validate(_ config: Object) throws(Problem) {
-        var topic = resource(config)
-        guard topic.settings?[TopicResource.replicasSetting] == nil else {
+        guard config["settings"].stringMap[TopicResource.replicasSetting] == nil else {
             throw Problem(
                 "Invalid settings",
                 "Use the attribute replicas instead of \(TopicResource.replicasSetting).",
@@ -46,16 +20,15 @@ struct TopicType: ResourceType {
             )
         }
         guard config["name"].isKnown else { return }
-        try Problem.check("name") { try TopicResource(name: topic.name).validate() }
-        (topic.partitions, topic.replicas) = (nil, nil)
-        try Problem.check("settings") { try topic.validate() }
+        try Problem.check("name") { try TopicResource(name: config.name).validate() }
+        try Problem.check("settings") { try TopicResource(config).validate() }
     }
 
     func review(_ change: inout ResourceChange, _ client: AdminClient?) async throws {
         // An imported topic has the cluster's spelling, and a plan may keep an equivalent value.
         if let prior = change.prior, change.planned["settings"].isKnown {
             let wanted = change.planned["settings"].stringMap
-            var topic = resource(prior)
+            var topic = try TopicResource(prior)
             topic.adoptSpelling(of: wanted)
             if topic.settings == wanted { change.planned["settings"] = prior["settings"] }
         }
@@ -104,7 +77,7 @@ struct TopicType: ResourceType {
         since prior: Object?,
         _ client: AdminClient
     ) async throws -> [Change]? {
-        var topic = resource(planned)
+        var topic = try TopicResource(planned)
         topic.partitions = nil
         for name in planned["settings"].stringMap.keys where name.hasPrefix("placement.") {
             topic.settings?[name] = prior?["settings"].stringMap[name]
@@ -130,20 +103,17 @@ struct TopicType: ResourceType {
             topic.omitRegions(inheritedFrom: tenant?.regions ?? [])
         }
         if managed[Self.importSetting] == nil { topic.settings?[Self.importSetting] = nil }
-        guard let settings = topic.settings else {
+        guard topic.settings != nil else {
             throw Problem(
                 "Cannot read the settings of topic \(state.name)",
                 "The provider's login needs the operation describe-configs on it."
             )
         }
-        return [
-            "partitions": Value(topic.partitions), "replicas": Value(topic.replicas),
-            "settings": .map(settings.mapValues(Value.string)),
-        ]
+        return try topic.state()
     }
 
     func create(_ change: ResourceChange, _ client: AdminClient) async throws {
-        try await client.create(resource(change.planned), in: change.planned.tenant)
+        try await client.create(TopicResource(change.planned), in: change.planned.tenant)
     }
 
     func update(
@@ -151,14 +121,8 @@ struct TopicType: ResourceType {
         from prior: Object,
         _ client: AdminClient
     ) async throws -> Object {
-        let (old, new) = (resource(prior), resource(change.planned))
-        var settings = (new.settings ?? [:]).changes(since: old.settings)
-        if let replicas = new.replicas, replicas != old.replicas {
-            settings[TopicResource.replicasSetting] = "\(replicas)"
-        }
-        let partitions = new.partitions == old.partitions ? nil : new.partitions
         try await client.update(
-            TopicUpdate(name: new.name, partitions: partitions, settings: settings),
+            TopicResource(change.planned).update(since: TopicResource(prior)),
             in: prior.tenant,
             accepting: change.planned["accept"].strings
         )
@@ -167,19 +131,5 @@ struct TopicType: ResourceType {
 
     func deletionTarget(_ state: Object) -> Deletable? {
         .topic(state.name, tenant: state.tenant)
-    }
-
-    func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
-        try await client.deleteTopic(state.name, in: state.tenant)
-        return nil
-    }
-
-    private func resource(_ object: Object) -> TopicResource {
-        TopicResource(
-            name: object.name,
-            partitions: object["partitions"].integer.map { Int32(clamping: $0) },
-            replicas: object["replicas"].integer.map { Int16(clamping: $0) },
-            settings: object["settings"].stringMap
-        )
     }
 }

@@ -85,9 +85,4 @@ struct UserType: ResourceType {
     func deletionTarget(_ state: Object) -> Deletable? {
         .user(state.name, tenant: state.tenant)
     }
-
-    func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
-        try await client.deleteUser(state.name, in: state.tenant)
-        return nil
-    }
 }

@@ -1,68 +1,31 @@
+import MartletResources
+
 /// One attribute of the provider's or a resource's schema.
-struct Attribute: Sendable {
-    enum Kind: Sendable {
-        case string, bool, stringList, stringSet, stringMap
-        case integer(ClosedRange<Int64>)
+typealias Attribute = ResourceField
+
+extension Attribute {
+    /// Null unless it is `defaulted`.
+    var defaultValue: Value {
+        if case .defaulted(let json) = presence, let value = try? Value(json: json) {
+            value
+        } else {
+            .null
+        }
     }
 
-    /// What the attribute is if the configuration omits it.
-    enum Presence: Sendable, Equatable {
-        case required
-
-        /// Null.
-        case optional
-        case defaulted(Value)
-
-        /// The cluster chooses it for a new resource, and an existing one keeps it.
-        case unmanaged
-
-        /// It cannot be configured.
-        case computed
-    }
-
-    let name: String
-    let kind: Kind
-    let presence: Presence
-
-    /// In Markdown.
-    let summary: String
-
-    /// Whether it identifies the resource, so that a change replaces that.
-    var isIdentity = false
-    var isSensitive = false
-
-    /// Whether it stays out of plans and state.
-    var isWriteOnly = false
-
-    /// The risk of omitting it while it has a value, which then restricts nothing.
-    var risk: String?
-
-    init(
-        _ name: String,
-        _ kind: Kind,
-        _ presence: Presence,
-        _ summary: String,
-        isIdentity: Bool = false,
-        isSensitive: Bool = false,
-        isWriteOnly: Bool = false,
-        risk: String? = nil
-    ) {
-        self.name = name
-        self.kind = kind
-        self.presence = presence
-        self.summary = summary
-        self.isIdentity = isIdentity
-        self.isSensitive = isSensitive
-        self.isWriteOnly = isWriteOnly
-        self.risk = risk
-    }
-
-    /// Checks what Terraform's types leave open: the range of a number, and nulls in a collection.
+    /// Checks what Terraform's types leave open: the range of a number, the words of a choice, and nulls in a collection.
     func validate(_ value: Value) throws(Problem) {
         guard !value.elements.contains(.null) else {
             throw Problem("Invalid \(name)", "\(name) must not contain null.", attribute: name)
         }
-        guard case .integer(let range) = kind, value != .null, value != .unknown,
+        if case .choice(let words) = kind, value.string.map(words.contains) == false {
+            throw Problem(
+                "Invalid \(name)",
+                "Expected one of \(words.joined(separator: ", ")).",
+                attribute: name
+            )
+        }
+        guard case .integer(let range, _) = kind, value != .null, value != .unknown,
             value.integer.map(range.contains) != true
         else { return }
         throw Problem(
@@ -75,7 +38,7 @@ struct Attribute: Sendable {
     fileprivate var message: SchemaAttribute {
         let type =
             switch kind {
-            case .string: #""string""#
+            case .string, .choice: #""string""#
             case .bool: #""bool""#
             case .integer: #""number""#
             case .stringList: #"["list","string"]"#

@@ -65,6 +65,18 @@ extension Value {
         case .object: self = .map(try json.fields.mapValues(Value.init(json:)))
         }
     }
+
+    /// The parts that are known, for the kinds that attributes have; nil for null.
+    var json: JSONValue? {
+        switch self {
+        case .null, .unknown, .otherNumber: nil
+        case .bool(let flag): .bool(flag)
+        case .integer(let number): .integer(number)
+        case .string(let string): .string(string)
+        case .list(let values): .array(values.compactMap(\.json))
+        case .map(let entries): .fields(entries.compactMapValues(\.json))
+        }
+    }
 }
 
 /// The attributes of a configuration, a plan or a state; one that is missing is null.

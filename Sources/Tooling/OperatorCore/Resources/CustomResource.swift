@@ -1,5 +1,6 @@
 public import FoundationEssentials
 public import MartletKubernetes
+public import MartletResources
 
 /// The `spec` of one of the operator's kinds; the CRDs in Deploy/helm/martlet-operator describe the fields.
 public protocol ResourceSpec: Decodable, Sendable {
@@ -65,8 +66,8 @@ public struct CustomResource<Spec: ResourceSpec>: KubernetesObject {
 
 public typealias Cluster = CustomResource<ClusterSpec>
 public typealias Tenant = CustomResource<TenantSpec>
-public typealias Keyspace = CustomResource<KeyspaceSpec>
-public typealias Topic = CustomResource<TopicSpec>
+public typealias Keyspace = CustomResource<DeclaredSpec<KeyspaceResource>>
+public typealias Topic = CustomResource<DeclaredSpec<TopicResource>>
 public typealias User = CustomResource<UserSpec>
 public typealias Backup = CustomResource<BackupSpec>
 

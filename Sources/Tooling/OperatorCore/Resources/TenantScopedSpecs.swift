@@ -42,61 +42,6 @@ extension CustomResource where Spec: TenantScopedSpec {
     }
 }
 
-public struct KeyspaceSpec: TenantScopedSpec {
-    public typealias Status = TenantStatus
-    public static let kind = "Keyspace"
-
-    public var clusterRef: ClusterReference
-    public var tenant: String?
-    public var name: String?
-    public var replicas: Int64?
-    public var regions: [String]?
-    public var leaderRegion: String?
-    public var deletionPolicy: DeletionPolicy?
-
-    public func resource(named name: String, in tenant: String) throws(Outcome) -> TenantResource {
-        guard name != "default" || deletionPolicy != .delete else {
-            throw Outcome(.invalidSpec, "the keyspace 'default' cannot be deleted: use Retain")
-        }
-        var resource = TenantResource(name: tenant)
-        resource.keyspaces = [
-            KeyspaceResource(
-                name: name,
-                replicas: replicas,
-                regions: regions,
-                leaderRegion: leaderRegion
-            )
-        ]
-        return try resource.validated()
-    }
-}
-
-public struct TopicSpec: TenantScopedSpec {
-    public typealias Status = TenantStatus
-    public static let kind = "Topic"
-
-    public var clusterRef: ClusterReference
-    public var tenant: String?
-    public var name: String?
-    public var partitions: Int32?
-    public var replicas: Int16?
-    public var settings: [String: JSONValue]?
-    public var deletionPolicy: DeletionPolicy?
-
-    public func resource(named name: String, in tenant: String) throws(Outcome) -> TenantResource {
-        var resource = TenantResource(name: tenant)
-        resource.topics = [
-            TopicResource(
-                name: name,
-                partitions: partitions,
-                replicas: replicas,
-                settings: try settings?.texts(of: "settings")
-            )
-        ]
-        return try resource.validated()
-    }
-}
-
 public struct UserSpec: TenantScopedSpec {
     public struct ACL: Decodable, Sendable {
         public var resourceType: ACLRule.ResourceType

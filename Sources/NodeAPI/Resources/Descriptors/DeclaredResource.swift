@@ -1,0 +1,51 @@
+public import MartletJSON
+
+/// A resource with a descriptor, from which each tool derives its own form of the resource.
+///
+/// docs/design/administration.md lists those tools.
+public protocol DeclaredResource: Codable, Sendable {
+    /// One for each stored property, in the order of manifests and plans.
+    static var fields: [ResourceField] { get }
+
+    /// Checks what can be checked without a cluster.
+    func validate() throws(ManifestError)
+}
+
+extension DeclaredResource {
+    public static var mutableFields: [ResourceField] { fields.filter { !$0.isIdentity } }
+
+    /// Takes the fields by their names, and throws a `DecodingError` if one has another type.
+    public init(values: [String: JSONValue]) throws {
+        self = try BoundedDecoder(keys: .snakeCase).decode(Self.self, from: .fields(values))
+    }
+
+    /// Nil if the field is not set.
+    public subscript(field: ResourceField) -> JSONValue? {
+        let label = field.camelCaseName
+        guard
+            let value = Mirror(reflecting: self).children.first(where: { $0.label == label })?.value
+        else { preconditionFailure("the field \(field.name) has no stored property") }
+        switch field.kind {
+        case .string: return (value as? String).map { .string($0) }
+        case .choice: return (value as? any RawRepresentable<String>).map { .string($0.rawValue) }
+        case .bool: return (value as? Bool).map { .bool($0) }
+        case .integer: return (value as? any BinaryInteger).map { .number($0.description) }
+        case .stringList, .stringSet: return (value as? [String]).map { .strings($0) }
+        case .stringMap: return (value as? [String: String]).map { .texts($0) }
+        }
+    }
+
+    /// Describes the first number that its field does not allow.
+    var rangeProblem: String? {
+        for field in Self.fields {
+            guard case .integer(let range, let only) = field.kind,
+                let number = self[field]?.integer,
+                !(only?.contains(number) ?? range.contains(number))
+            else { continue }
+            let allowed = only?.map { "\($0)" }.joined(separator: " or ")
+            return "\(field.name) must be "
+                + (allowed ?? "from \(range.lowerBound) to \(range.upperBound)")
+        }
+        return nil
+    }
+}

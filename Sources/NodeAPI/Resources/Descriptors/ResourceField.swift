@@ -1,0 +1,121 @@
+public import MartletJSON
+
+/// One field of a resource, or of the Terraform provider's own configuration.
+public struct ResourceField: Sendable {
+    public enum Kind: Sendable {
+        case string, bool, stringList, stringSet, stringMap
+        case choice([String])
+
+        /// With `only`, the other numbers of the range are invalid too.
+        case integer(ClosedRange<Int64>, only: [Int64]? = nil)
+    }
+
+    /// What Terraform makes of an omitted field; a manifest leaves any optional one unmanaged.
+    public enum Presence: Sendable, Equatable {
+        case required
+
+        /// Null.
+        case optional
+        case defaulted(JSONValue)
+
+        /// The cluster chooses it for a new resource, and an existing one keeps it.
+        case unmanaged
+
+        /// It cannot be configured.
+        case computed
+    }
+
+    /// In snake case, as the admin API and Terraform spell it.
+    public let name: String
+    public let kind: Kind
+    public let presence: Presence
+
+    /// In Markdown.
+    public let summary: String
+
+    /// A value in YAML, for the error about a missing field.
+    public let example: String
+
+    /// Whether it identifies the resource, so that a change replaces that.
+    public let isIdentity: Bool
+    public let isSensitive: Bool
+
+    /// Whether it stays out of plans and state.
+    public let isWriteOnly: Bool
+
+    /// The risk of omitting it while it has a value, which then restricts nothing.
+    public let risk: String?
+
+    public init(
+        _ name: String,
+        _ kind: Kind,
+        _ presence: Presence,
+        _ summary: String,
+        example: String = "orders",
+        isIdentity: Bool = false,
+        isSensitive: Bool = false,
+        isWriteOnly: Bool = false,
+        risk: String? = nil
+    ) {
+        self.name = name
+        self.kind = kind
+        self.presence = presence
+        self.summary = summary
+        self.example = example
+        self.isIdentity = isIdentity
+        self.isSensitive = isSensitive
+        self.isWriteOnly = isWriteOnly
+        self.risk = risk
+    }
+
+    /// The name in manifests and plans.
+    public var kebabCaseName: String { name.split(separator: "_").joined(separator: "-") }
+
+    /// The name in Swift and in Kubernetes.
+    public var camelCaseName: String {
+        let words = name.split(separator: "_")
+        return words.dropFirst().reduce(String(words[0])) {
+            $0 + $1.prefix(1).uppercased() + $1.dropFirst()
+        }
+    }
+
+    /// The JSON Schema of its values, for OpenAPI and the CRDs.
+    public var schema: JSONValue {
+        var schema: JSONValue =
+            switch kind {
+            case .string: ["type": "string"]
+            case .choice(let words): ["type": "string", "enum": .strings(words)]
+            case .bool: ["type": "boolean"]
+            case .integer(_, let only?):
+                ["type": "integer", "enum": .array(only.map { .integer($0) })]
+            case .integer(let range, nil):
+                [
+                    "type": "integer", "minimum": .integer(range.lowerBound),
+                    "maximum": .integer(range.upperBound),
+                ]
+            case .stringList, .stringSet: ["type": "array", "items": ["type": "string"]]
+            case .stringMap: ["type": "object", "additionalProperties": ["type": "string"]]
+            }
+        schema.fill(from: ["description": .string(summary)])
+        return schema
+    }
+}
+
+extension JSONValue {
+    public static func strings(_ strings: [String]) -> JSONValue {
+        .array(strings.map { .string($0) })
+    }
+
+    /// Adds the members of `other` that an object lacks, at any depth, after its own.
+    public mutating func fill(from other: JSONValue) {
+        guard var all = members else { return }
+        for member in other.members ?? [] {
+            if let index = all.firstIndex(where: { $0.key == member.key }) {
+                all[index].value.fill(from: member.value)
+            } else {
+                all.append(member)
+            }
+        }
+        self = .object(all)
+    }
+}

@@ -1,0 +1,62 @@
+import Foundation
+import MartletJSON
+import MartletResources
+import Testing
+
+/// The CRDs have the fields of the descriptors, between `# generated` and `# end`.
+///
+/// `make docs` rewrites them.
+@Suite struct CRDTests {
+    private let folder = URL(filePath: #filePath).deletingLastPathComponent()
+        .appending(path: "../../../Deploy/helm/martlet-operator/crds").standardized
+
+    private func quotas(ofUser: Bool) -> [JSONValue.Member] {
+        QuotaLimits.names(ofUser: ofUser).map { .init($0, ["x-kubernetes-int-or-string": true]) }
+    }
+
+    @Test func theGeneratedFieldsAreCurrent() throws {
+        let sections: [(file: String, fields: [JSONValue.Member])] = [
+            ("keyspaces", KeyspaceResource.specProperties),
+            ("topics", TopicResource.specProperties),
+            ("tenants", quotas(ofUser: false)), ("users", quotas(ofUser: true)),
+        ]
+        for section in sections {
+            let file = folder.appending(path: section.file + ".yaml")
+            var lines = try String(contentsOf: file, encoding: .utf8).components(separatedBy: "\n")
+            let start = try #require(lines.firstIndex { $0.hasSuffix("# generated") })
+            let end = try #require(lines[start...].firstIndex { $0.hasSuffix("# end") })
+            let indent = lines[start].prefix { $0 == " " }
+            let expected = section.fields.map {
+                "\(indent)\($0.key): \(JSONWriter().text($0.value))"
+            }
+            guard ProcessInfo.processInfo.environment["DOCS_REWRITE"] == "1" else {
+                #expect(Array(lines[start + 1..<end]) == expected, "run 'make docs'")
+                continue
+            }
+            lines[start + 1..<end] = expected[...]
+            try lines.joined(separator: "\n").write(to: file, atomically: true, encoding: .utf8)
+        }
+    }
+}
+
+extension DeclaredResource {
+    /// The schemas of the mutable fields in a CRD, with the bounds that limit an object's size.
+    static var specProperties: [JSONValue.Member] {
+        mutableFields.map { field in
+            var schema = field.schema.fields
+            switch field.kind {
+            case .string: schema["maxLength"] = 255
+            case .stringList, .stringSet:
+                schema["maxItems"] = 100
+                schema["items"] = ["type": "string", "minLength": 1, "maxLength": 255]
+                if case .stringSet = field.kind { schema["x-kubernetes-list-type"] = "set" }
+            case .stringMap:
+                schema["maxProperties"] = 100
+                // Any scalar, which the operator converts to text.
+                schema["additionalProperties"] = ["x-kubernetes-preserve-unknown-fields": true]
+            case .choice, .bool, .integer: break
+            }
+            return JSONValue.Member(field.camelCaseName, .fields(schema))
+        }
+    }
+}

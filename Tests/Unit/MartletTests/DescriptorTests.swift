@@ -1,0 +1,93 @@
+import MartletJSON
+import Testing
+
+@testable import MartletAdminAPI
+@testable import MartletCLISupport
+@testable import MartletClusterCommands
+@testable import MartletOperatorCore
+@testable import MartletResources
+@testable import MartletTerraformProvider
+
+/// A keyspace to which `idle-ms` has been added: one property, and one row in the descriptor.
+private struct ExtendedKeyspace: DeclaredResource, Equatable {
+    static let fields =
+        KeyspaceResource.fields + [
+            ResourceField("idle_ms", .integer(10...99), .optional, "How long.", risk: "idle")
+        ]
+
+    var name: String
+    var replicas: Int64?
+    var regions: [String]?
+    var leaderRegion: String?
+    var idleMs: Int?
+
+    func validate() throws(ManifestError) {
+        if let rangeProblem { throw ManifestError(rangeProblem) }
+    }
+}
+
+@Suite struct DescriptorTests {
+    private let keyspace = ExtendedKeyspace(name: "a", idleMs: 20)
+    private let schema: JSONValue = [
+        "type": "integer", "minimum": 10, "maximum": 99, "description": "How long.",
+    ]
+
+    private func read(_ text: String) throws -> [ExtendedKeyspace] {
+        try YAMLField.document(text, file: "a.yaml").resources()
+    }
+
+    @Test func anAddedFieldIsReadValidatedPlannedAndExported() throws {
+        #expect(try read("[{name: a, idle-ms: 20}]") == [keyspace])
+        let error = #expect(throws: CLIError.self) { try read("[{name: a, idle-ms: 9}]") }
+        #expect(error?.cause == "expected a whole number from 10 to 99")
+        #expect(throws: ManifestError("idle_ms must be from 10 to 99")) {
+            try ExtendedKeyspace(name: "a", idleMs: 100).validate()
+        }
+        #expect(
+            keyspace.changes(since: ExtendedKeyspace(name: "a", idleMs: 10)) == [
+                Change.Field(name: "idle-ms", from: "10", to: "20")
+            ]
+        )
+        #expect(keyspace.changes(since: keyspace) == [])
+        #expect(keyspace.exported.yaml == "name: a\nidle-ms: 20")
+    }
+
+    @Test func anAddedFieldIsInTheOpenAPISchema() {
+        #expect(ExtendedKeyspace.schema["properties"]?["idle_ms"]?.fields == schema.fields)
+        #expect(ExtendedKeyspace.schema["required"] == ["name"])
+    }
+
+    @Test func anAddedFieldIsATerraformAttribute() throws {
+        let attribute = try #require(
+            MartletTerraformProvider.Schema("", ExtendedKeyspace.fields).block?.attributes.last
+        )
+        #expect(
+            [attribute.name, attribute.type, attribute.description] == [
+                "idle_ms", #""number""#, "How long.",
+            ]
+        )
+        #expect(throws: Problem.self) { try ExtendedKeyspace.fields.last?.validate(.integer(9)) }
+        let object: Object = ["name": .string("a"), "idle_ms": .integer(20)]
+        #expect(
+            try ExtendedKeyspace(object) == ExtendedKeyspace(name: "a", regions: [], idleMs: 20)
+        )
+        #expect(try keyspace.state()["idle_ms"] == .integer(20))
+    }
+
+    @Test func anAddedFieldIsInTheCustomResource() throws {
+        #expect(ExtendedKeyspace.specProperties.last == JSONValue.Member("idleMs", schema))
+        #expect(try ExtendedKeyspace(spec: ["idleMs": 20], named: "a") == keyspace)
+    }
+
+    /// `Codable` gives the admin API and its client the stored properties, so they must be the same fields.
+    @Test func eachStoredPropertyIsInItsDescriptor() {
+        func check<Resource: DeclaredResource>(_ resource: Resource) {
+            let properties = Mirror(reflecting: resource).children.compactMap(\.label)
+            #expect(properties == Resource.fields.map(\.camelCaseName))
+        }
+        check(KeyspaceResource(name: "a"))
+        check(TopicResource(name: "a"))
+        check(CachePrefixResource("a", mode: .durable))
+        check(ACLRule(user: "a", operation: .all, resourceType: .cluster, resourceName: nil))
+    }
+}
