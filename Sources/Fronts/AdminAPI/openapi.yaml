@@ -1,5 +1,6 @@
 # The admin API's contract. The node serves it as /api/v1/openapi.json, and schemathesis checks the
-# routes against it. Aliases are not supported. OpenAPIDocument adds the fields of resources to the schemas.
+# routes against it. Aliases are not supported. OpenAPIDocument adds the fields of resources to the
+# schemas, and the response Error to every operation.
 openapi: 3.1.0
 info:
   title: Martlet admin API
@@ -21,7 +22,6 @@ paths:
       security: []
       responses:
         "200": {$ref: "#/components/responses/Session"}
-        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: logIn
       summary: Logs in with a user and password, or with an OIDC token, and sets the session cookie.
@@ -37,7 +37,6 @@ paths:
               properties: {user: {type: string}, password: {type: string}, token: {type: string}}
       responses:
         "200": {$ref: "#/components/responses/Session"}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: logOut
       summary: Removes the session cookie.
@@ -45,7 +44,6 @@ paths:
       security: []
       responses:
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
 
   /cluster:
     get:
@@ -56,7 +54,6 @@ paths:
         - {name: consistency, in: query, description: "`linearizable` includes every completed change of members, and needs a quorum.", schema: {type: string, enum: [local, linearizable], default: local}}
       responses:
         "200": {description: The cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Cluster"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /nodes:
     get:
       operationId: listNodes
@@ -68,7 +65,6 @@ paths:
           content:
             application/json:
               schema: {type: object, required: [items], properties: {items: {type: array, items: {$ref: "#/components/schemas/NodeUsage"}}}}
-        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: addNode
       summary: Adds a member as a learner. Start its node with `--join`, and then promote it.
@@ -80,7 +76,6 @@ paths:
             schema: {type: object, additionalProperties: false, required: [peer_url], properties: {peer_url: {type: string, examples: ["https://n4:2380"]}}}
       responses:
         "201": {description: The new member., content: {application/json: {schema: {type: object, required: [id], properties: {id: {type: string}}}}}}
-        default: {$ref: "#/components/responses/Error"}
   /nodes/{id}:
     parameters: [{name: id, in: path, required: true, schema: {type: string, pattern: "^[0-9a-f]{1,16}$"}}]
     patch:
@@ -102,7 +97,6 @@ paths:
                 leaving: {const: false, description: Keeps a member that is still handing over its replicas.}
       responses:
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: removeNode
       summary: Starts to move a member's replicas to other nodes, after which the cluster removes it.
@@ -115,7 +109,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: The removal has started.}
-        default: {$ref: "#/components/responses/Error"}
   /upgrade:
     get:
       operationId: getUpgrade
@@ -138,7 +131,6 @@ paths:
                       type: object
                       required: [id, down]
                       properties: {id: {type: string}, down: {type: boolean}, level: {type: integer}, supported_level: {type: integer}}
-        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: finalizeUpgrade
       summary: Raises the feature level, which cannot be undone. Fails with 409 while a node is down or runs an older version.
@@ -150,7 +142,6 @@ paths:
             schema: {type: object, additionalProperties: false, properties: {dry_run: {type: boolean}}}
       responses:
         "200": {description: The level that the cluster is rising to., content: {application/json: {schema: {type: object, required: [level], properties: {level: {type: integer}, plan: {$ref: "#/components/schemas/LossPlan"}}}}}}
-        default: {$ref: "#/components/responses/Error"}
   /cluster/deletion:
     get:
       operationId: getDeletion
@@ -168,7 +159,6 @@ paths:
                   identity: {type: string, description: The random name of the cluster's history.}
                   paused: {type: string, description: Why the whole cluster is paused; absent if it is not.}
                   topics: {type: object, additionalProperties: {type: string}, description: The reason for each topic's own pause.}
-        default: {$ref: "#/components/responses/Error"}
 
   /cluster/deletion/pause:
     post:
@@ -182,7 +172,6 @@ paths:
             schema: {type: object, additionalProperties: false, properties: {topic: {type: string}}}
       responses:
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
 
   /cluster/deletion/resume:
     post:
@@ -198,7 +187,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
 
   /moves:
     get:
@@ -207,7 +195,6 @@ paths:
       tags: [cluster]
       responses:
         "200": {description: The moves., content: {application/json: {schema: {$ref: "#/components/schemas/Moves"}}}}
-        default: {$ref: "#/components/responses/Error"}
     patch:
       operationId: updateMoves
       summary: Pauses or resumes automatic rebalancing.
@@ -219,7 +206,6 @@ paths:
             schema: {type: object, additionalProperties: false, required: [paused], properties: {paused: {type: boolean}}}
       responses:
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
 
   /topics:
     parameters: [{$ref: "#/components/parameters/tenant"}]
@@ -234,7 +220,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/TopicSummary"}}}}
-        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: createTopic
       summary: Creates a topic; the cluster's defaults apply to what is omitted.
@@ -246,7 +231,6 @@ paths:
             schema: {$ref: "#/components/schemas/TopicResource"}
       responses:
         "201": {$ref: "#/components/responses/Created"}
-        default: {$ref: "#/components/responses/Error"}
   /topics/{name}:
     parameters: [{$ref: "#/components/parameters/name"}, {$ref: "#/components/parameters/tenant"}]
     get:
@@ -255,7 +239,6 @@ paths:
       tags: [topics]
       responses:
         "200": {description: The topic., content: {application/json: {schema: {$ref: "#/components/schemas/Topic"}}}}
-        default: {$ref: "#/components/responses/Error"}
     patch:
       operationId: updateTopic
       summary: Adds partitions or changes settings; null restores a setting's default.
@@ -277,7 +260,6 @@ paths:
           description: After a dry run, the ways in which the change would delete records.
           content: {application/json: {schema: {type: object, required: [losses], properties: {plan: {$ref: "#/components/schemas/LossPlan"}, losses: {type: array, items: {type: string}}}}}}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteTopic
       summary: Moves a topic and its records to the trash.
@@ -286,7 +268,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /topics/{name}/messages:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
@@ -309,7 +290,6 @@ paths:
         - {$ref: "#/components/parameters/cursor"}
       responses:
         "200": {description: A page of records., content: {application/json: {schema: {$ref: "#/components/schemas/MessagePage"}}}}
-        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: produceMessage
       summary: Appends one record and waits for its acknowledgement; a record without a value is a tombstone.
@@ -341,7 +321,6 @@ paths:
           content:
             application/json:
               schema: {type: object, required: [partition, offset], properties: {partition: {type: integer}, offset: {type: integer}}}
-        default: {$ref: "#/components/responses/Error"}
   /topics/{name}/producers:
     parameters: [{$ref: "#/components/parameters/name"}]
     post:
@@ -357,7 +336,6 @@ paths:
           content:
             application/json:
               schema: {type: object, required: [producer], properties: {producer: {type: string}}}
-        default: {$ref: "#/components/responses/Error"}
   /topics/{name}/partitions/{partition}/messages/{offset}:
     parameters:
       - {$ref: "#/components/parameters/name"}
@@ -370,7 +348,6 @@ paths:
       parameters: [{$ref: "#/components/parameters/decode"}]
       responses:
         "200": {description: The record., content: {application/json: {schema: {$ref: "#/components/schemas/Message"}}}}
-        default: {$ref: "#/components/responses/Error"}
 
   /subjects:
     get:
@@ -388,7 +365,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Subject"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /subjects/{name}:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
@@ -397,7 +373,6 @@ paths:
       tags: [schemas]
       responses:
         "200": {description: The subject., content: {application/json: {schema: {$ref: "#/components/schemas/Subject"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /subjects/{name}/versions:
     parameters: [{$ref: "#/components/parameters/name"}]
     post:
@@ -421,7 +396,6 @@ paths:
         "200":
           description: The version that has the schema, which is new unless the subject had it already.
           content: {application/json: {schema: {type: object, required: [version, id], properties: {version: {type: integer}, id: {type: integer}, deleted: {type: boolean}}}}}
-        default: {$ref: "#/components/responses/Error"}
   /subjects/{name}/versions/{version}:
     parameters:
       - {$ref: "#/components/parameters/name"}
@@ -432,7 +406,6 @@ paths:
       tags: [schemas]
       responses:
         "200": {description: The version., content: {application/json: {schema: {$ref: "#/components/schemas/SubjectVersion"}}}}
-        default: {$ref: "#/components/responses/Error"}
 
   /groups:
     get:
@@ -450,7 +423,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/GroupSummary"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /groups/{name}:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
@@ -459,7 +431,6 @@ paths:
       tags: [groups]
       responses:
         "200": {description: The group., content: {application/json: {schema: {$ref: "#/components/schemas/Group"}}}}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteGroup
       summary: Deletes a group that has no members, with its offsets.
@@ -468,7 +439,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /groups/{name}/offsets:
     parameters: [{$ref: "#/components/parameters/name"}]
     post:
@@ -478,7 +448,6 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/OffsetReset"}}}}
       responses:
         "200": {description: The offsets before and after., content: {application/json: {schema: {$ref: "#/components/schemas/MovedOffsets"}}}}
-        default: {$ref: "#/components/responses/Error"}
 
   /queues:
     get:
@@ -492,7 +461,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/QueueSummary"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /queues/{name}:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
@@ -501,7 +469,6 @@ paths:
       tags: [queues]
       responses:
         "200": {description: The share group., content: {application/json: {schema: {$ref: "#/components/schemas/Queue"}}}}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteQueue
       summary: Deletes a share group that has no members, with its progress.
@@ -510,7 +477,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /queues/{name}/offsets:
     parameters: [{$ref: "#/components/parameters/name"}]
     post:
@@ -520,7 +486,6 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/OffsetReset"}}}}
       responses:
         "200": {description: The offsets before and after., content: {application/json: {schema: {$ref: "#/components/schemas/MovedOffsets"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /queues/{name}/settings:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
@@ -539,7 +504,6 @@ paths:
                   items:
                     type: array
                     items: {type: object, required: [name, is_default], properties: {name: {type: string}, value: {type: string}, is_default: {type: boolean}, description: {type: string}}}
-        default: {$ref: "#/components/responses/Error"}
     patch:
       operationId: changeQueueSettings
       summary: Changes some of a share group's settings atomically.
@@ -558,7 +522,6 @@ paths:
                   items: {type: object, additionalProperties: false, required: [name], properties: {name: {type: string, minLength: 1, maxLength: 250}, value: {type: string, maxLength: 1000, description: Omitted to restore the default.}}}
       responses:
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
 
   /query:
     post:
@@ -601,7 +564,6 @@ paths:
                   expired_offsets: {type: integer, description: Offsets that retention deleted before the query reached them.}
                   bytes_read: {type: integer}
                   duration_ms: {type: integer}
-        default: {$ref: "#/components/responses/Error"}
 
   /flag-sets:
     get:
@@ -611,7 +573,6 @@ paths:
       parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
       responses:
         "200": {$ref: "#/components/responses/FlagVersions"}
-        default: {$ref: "#/components/responses/Error"}
   /flag-sets/{name}:
     parameters: [{$ref: "#/components/parameters/flagSet"}]
     get:
@@ -622,7 +583,6 @@ paths:
       responses:
         "200": {description: The flag set., content: {application/json: {schema: {$ref: "#/components/schemas/FlagSet"}}}}
         "304": {description: "The `ETag` is the one in `If-None-Match`."}
-        default: {$ref: "#/components/responses/Error"}
     put:
       operationId: applyFlagSet
       summary: Creates a flag set, or replaces its definition. An invalid one is rejected with the path of the fault.
@@ -631,7 +591,6 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/FlagDefinition"}}}}
       responses:
         "200": {$ref: "#/components/responses/FlagChange"}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteFlagSet
       summary: Deletes a flag set and its history.
@@ -640,7 +599,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /flag-sets/{name}/definition:
     parameters: [{$ref: "#/components/parameters/flagSet"}]
     get:
@@ -651,7 +609,6 @@ paths:
       responses:
         "200": {description: The definition., content: {application/json: {schema: {$ref: "#/components/schemas/FlagDefinition"}}}}
         "304": {description: "The `ETag` is the one in `If-None-Match`."}
-        default: {$ref: "#/components/responses/Error"}
   /flag-sets/{name}/flags/{key}:
     parameters: [{$ref: "#/components/parameters/flagSet"}, {name: key, in: path, required: true, description: Percent-encoded., schema: {type: string, minLength: 1}}]
     patch:
@@ -662,7 +619,6 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [enabled], properties: {enabled: {type: boolean}}}}}}
       responses:
         "200": {$ref: "#/components/responses/FlagChange"}
-        default: {$ref: "#/components/responses/Error"}
   /flag-sets/{name}/history:
     parameters: [{$ref: "#/components/parameters/flagSet"}]
     get:
@@ -671,7 +627,6 @@ paths:
       tags: [flags]
       responses:
         "200": {$ref: "#/components/responses/FlagVersions"}
-        default: {$ref: "#/components/responses/Error"}
   /flag-sets/{name}/rollback:
     parameters: [{$ref: "#/components/parameters/flagSet"}]
     post:
@@ -682,7 +637,6 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [version], properties: {version: {type: integer, minimum: 1}}}}}}
       responses:
         "200": {$ref: "#/components/responses/FlagChange"}
-        default: {$ref: "#/components/responses/Error"}
   /flag-sets/{name}/changes:
     parameters: [{$ref: "#/components/parameters/flagSet"}]
     get:
@@ -693,7 +647,6 @@ paths:
       responses:
         "200": {description: "The set, which is omitted if it does not exist.", content: {application/json: {schema: {type: object, properties: {flag_set: {$ref: "#/components/schemas/FlagSet"}}}}}}
         "304": {description: "The `ETag` is the one in `If-None-Match`."}
-        default: {$ref: "#/components/responses/Error"}
   /flag-sets/{name}/evaluate:
     parameters: [{$ref: "#/components/parameters/flagSet"}]
     post:
@@ -703,7 +656,6 @@ paths:
       requestBody: {content: {application/json: {schema: {type: object, properties: {context: {type: [object, 'null'], properties: {targetingKey: {type: [string, 'null']}}}}}}}}
       responses:
         "200": {description: The results., content: {application/json: {schema: {type: object, required: [flags, metadata], properties: {flags: {type: array, items: {type: object, required: [key]}}, metadata: {type: object}}}}}}
-        default: {$ref: "#/components/responses/Error"}
 
   /trash:
     get:
@@ -717,7 +669,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/TrashItem"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /trash/{id}:
     parameters: [{name: id, in: path, required: true, schema: {type: string}}]
     delete:
@@ -728,7 +679,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /trash/{id}/restore:
     parameters: [{name: id, in: path, required: true, schema: {type: string}}]
     post:
@@ -751,7 +701,6 @@ paths:
         "200":
           description: The resulting names.
           content: {application/json: {schema: {type: object, required: [name], properties: {name: {type: string}, renamed_existing: {type: string}, plan: {$ref: "#/components/schemas/LossPlan"}}}}}
-        default: {$ref: "#/components/responses/Error"}
   /keyspaces:
     get:
       operationId: listKeyspaces
@@ -768,7 +717,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Keyspace"}}}}
-        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: createKeyspace
       summary: Creates an empty keyspace.
@@ -780,7 +728,6 @@ paths:
             schema: {$ref: "#/components/schemas/KeyspaceResource"}
       responses:
         "201": {$ref: "#/components/responses/Created"}
-        default: {$ref: "#/components/responses/Error"}
   /keyspaces/{name}:
     parameters: [{$ref: "#/components/parameters/name"}]
     delete:
@@ -791,7 +738,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /keyspaces/{name}/keys:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
@@ -817,7 +763,6 @@ paths:
                   keyspace_id: {type: string, description: Differs from that of an earlier keyspace of this name.}
                   items: {type: array, items: {$ref: "#/components/schemas/KeyValue"}}
                   prefixes: {type: array, items: {$ref: "#/components/schemas/Bytes"}}
-        default: {$ref: "#/components/responses/Error"}
   /keyspaces/{name}/key:
     parameters: [{$ref: "#/components/parameters/name"}, {$ref: "#/components/parameters/key"}, {$ref: "#/components/parameters/encoding"}]
     get:
@@ -827,7 +772,6 @@ paths:
       parameters: [{name: revision, in: query, description: Read the value as of this revision., schema: {type: integer, minimum: 1, maximum: 9007199254740991}}]
       responses:
         "200": {description: The key., content: {application/json: {schema: {$ref: "#/components/schemas/KeyValue"}}}}
-        default: {$ref: "#/components/responses/Error"}
     put:
       operationId: putKey
       summary: Sets a key's value; an existing key keeps its lease.
@@ -842,7 +786,6 @@ paths:
         "200":
           description: The revision of the write.
           content: {application/json: {schema: {type: object, required: [revision], properties: {revision: {type: integer}}}}}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteKey
       summary: Deletes a key.
@@ -851,7 +794,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /keyspaces/{name}/history:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
@@ -865,7 +807,6 @@ paths:
         - {$ref: "#/components/parameters/cursor"}
       responses:
         "200": {description: "A page of versions, with truncated values.", content: {application/json: {schema: {$ref: "#/components/schemas/PastVersions"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /keyspaces/{name}/deleted:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
@@ -879,7 +820,6 @@ paths:
         - {$ref: "#/components/parameters/cursor"}
       responses:
         "200": {description: "A page, which may be empty before the last one.", content: {application/json: {schema: {$ref: "#/components/schemas/PastVersions"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /keyspaces/{name}/revert:
     parameters: [{$ref: "#/components/parameters/name"}]
     post:
@@ -924,7 +864,6 @@ paths:
                     type: array
                     description: The first 20 keys of each action.
                     items: {type: object, required: [key, action], properties: {key: {$ref: "#/components/schemas/Bytes"}, action: {type: string, enum: [recreate, overwrite, delete, conflict, lease_ended]}}}
-        default: {$ref: "#/components/responses/Error"}
   /keyspaces/{name}/changes:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
@@ -950,7 +889,6 @@ paths:
                   items:
                     type: array
                     items: {$ref: "#/components/schemas/KeyValue", required: [type], properties: {type: {type: string, enum: [put, delete]}}}
-        default: {$ref: "#/components/responses/Error"}
 
   /cache:
     get:
@@ -973,7 +911,6 @@ paths:
                       type: object
                       required: [name, partitions, keys, bytes]
                       properties: {name: {type: string}, partitions: {type: integer}, keys: {type: integer}, bytes: {type: integer}}
-        default: {$ref: "#/components/responses/Error"}
   /cache/keys:
     get:
       operationId: listCachedKeys
@@ -989,7 +926,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Bytes"}}}}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: flushCache
       summary: Deletes all of the tenant's keys; it fails unless every durable or backed prefix is clearable.
@@ -998,7 +934,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /cache/key:
     parameters: [{name: key, in: query, required: true, schema: {type: string}}, {$ref: "#/components/parameters/encoding"}]
     get:
@@ -1022,7 +957,6 @@ paths:
                     description: Fields and values, members and empty values, members and scores, indexes and elements, or for a stream `ID FIELD` and values.
                     type: array
                     items: {type: object, required: [name, value], properties: {name: {$ref: "#/components/schemas/Bytes"}, value: {$ref: "#/components/schemas/Bytes"}}}
-        default: {$ref: "#/components/responses/Error"}
     put:
       operationId: setCachedKey
       summary: Stores a string.
@@ -1038,7 +972,6 @@ paths:
               properties: {value: {$ref: "#/components/schemas/BytesInput"}, ttl_ms: {type: integer, minimum: 1}}
       responses:
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteCachedKey
       summary: Deletes a key, also from the keyspace if its prefix is backed.
@@ -1047,7 +980,6 @@ paths:
         "200":
           description: Whether the key existed, as 1 or 0.
           content: {application/json: {schema: {type: object, required: [deleted], properties: {deleted: {type: integer}}}}}
-        default: {$ref: "#/components/responses/Error"}
   /cache/prefixes:
     get:
       operationId: listCachePrefixes
@@ -1060,7 +992,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/CachePrefix"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /cache/prefix:
     parameters: [{$ref: "#/components/parameters/cachePrefix"}, {$ref: "#/components/parameters/tenant"}]
     put:
@@ -1078,7 +1009,6 @@ paths:
         "200":
           description: The prefix.
           content: {application/json: {schema: {anyOf: [{$ref: "#/components/schemas/CachePrefix"}, {$ref: "#/components/schemas/DryRun"}]}}}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: unbackCachePrefix
       summary: Gives a prefix's keys to the enclosing one, which the empty prefix lacks. Making durable keys volatile is the risk `durable-data`, and serving keys that a keyspace already has is `existing-keys`.
@@ -1087,7 +1017,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /cache/prefix/restore:
     put:
       operationId: restoreCachePrefix
@@ -1104,7 +1033,6 @@ paths:
         "200":
           description: The prefix.
           content: {application/json: {schema: {anyOf: [{$ref: "#/components/schemas/CachePrefix"}, {$ref: "#/components/schemas/DryRun"}]}}}
-        default: {$ref: "#/components/responses/Error"}
   /tenants:
     get:
       operationId: listTenants
@@ -1117,7 +1045,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Tenant"}}}}
-        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: createTenant
       summary: Creates a tenant, which needs a cluster that requires authentication.
@@ -1137,7 +1064,6 @@ paths:
                 quotas: {$ref: "#/components/schemas/Quotas"}
       responses:
         "201": {$ref: "#/components/responses/Created"}
-        default: {$ref: "#/components/responses/Error"}
   /tenants/{name}:
     parameters: [{$ref: "#/components/parameters/name"}]
     get:
@@ -1146,7 +1072,6 @@ paths:
       tags: [tenants]
       responses:
         "200": {$ref: "#/components/responses/Tenant"}
-        default: {$ref: "#/components/responses/Error"}
     patch:
       operationId: updateTenant
       summary: Replaces a tenant's admins or regions, or suspends or resumes it.
@@ -1167,7 +1092,6 @@ paths:
         "200":
           description: The tenant.
           content: {application/json: {schema: {anyOf: [{$ref: "#/components/schemas/Tenant"}, {$ref: "#/components/schemas/DryRun"}]}}}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteTenant
       summary: Moves a tenant to the trash, with its keyspaces, topics and users.
@@ -1176,7 +1100,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /tenants/{name}/quotas:
     parameters: [{$ref: "#/components/parameters/name"}]
     patch:
@@ -1194,7 +1117,6 @@ paths:
               additionalProperties: {type: [integer, "null"], minimum: 1, maximum: 9007199254740991}
       responses:
         "200": {$ref: "#/components/responses/Tenant"}
-        default: {$ref: "#/components/responses/Error"}
 
   /users:
     get:
@@ -1213,7 +1135,6 @@ paths:
                   items:
                     type: array
                     items: {type: object, required: [name, mechanisms], properties: {name: {type: string}, mechanisms: {type: array, items: {type: string}}}}
-        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: createUser
       summary: Creates a user.
@@ -1229,7 +1150,6 @@ paths:
               properties: {name: {type: string}, password: {type: string, minLength: 1}}
       responses:
         "201": {$ref: "#/components/responses/Created"}
-        default: {$ref: "#/components/responses/Error"}
   /users/{name}:
     parameters: [{$ref: "#/components/parameters/name"}]
     patch:
@@ -1243,7 +1163,6 @@ paths:
             schema: {type: object, additionalProperties: false, required: [password], properties: {password: {type: string, minLength: 1}}}
       responses:
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteUser
       summary: Deletes a user.
@@ -1252,7 +1171,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /connections:
     parameters: [{$ref: "#/components/parameters/tenant"}, {name: keyspace, in: query, description: Selects the etcd users of this keyspace instead., schema: {type: string, minLength: 1}}]
     get:
@@ -1264,7 +1182,6 @@ paths:
         "200":
           description: The result.
           content: {application/json: {schema: {$ref: "#/components/schemas/Connections"}}}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: closeConnections
       summary: Closes a user's connections, except the one of this request.
@@ -1274,7 +1191,6 @@ paths:
         "200":
           description: The result.
           content: {application/json: {schema: {$ref: "#/components/schemas/Connections"}}}
-        default: {$ref: "#/components/responses/Error"}
   /revocations:
     parameters: [{$ref: "#/components/parameters/tenant"}]
     get:
@@ -1286,7 +1202,6 @@ paths:
         "200":
           description: The result.
           content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Revocation"}}}}}}
-        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: revokeCredential
       summary: Revokes a credential, given by its ID, as a token or session cookie, or as a PEM certificate.
@@ -1299,7 +1214,6 @@ paths:
         "200":
           description: The result.
           content: {application/json: {schema: {anyOf: [{$ref: "#/components/schemas/Revocation"}, {$ref: "#/components/schemas/DryRun"}]}}}
-        default: {$ref: "#/components/responses/Error"}
   /user-groups:
     parameters: [{$ref: "#/components/parameters/tenant"}]
     get:
@@ -1311,7 +1225,6 @@ paths:
         "200":
           description: The result.
           content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {type: object, required: [name, members], properties: {name: {type: string}, members: {type: array, items: {type: string}}}}}}}}}
-        default: {$ref: "#/components/responses/Error"}
   /user-groups/{name}:
     parameters: [{$ref: "#/components/parameters/name"}, {$ref: "#/components/parameters/tenant"}]
     put:
@@ -1325,7 +1238,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /acls:
     parameters: [{$ref: "#/components/parameters/tenant"}]
     get:
@@ -1339,7 +1251,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/ACL"}}}}
-        default: {$ref: "#/components/responses/Error"}
     patch:
       operationId: updateACLs
       summary: Adds ACLs, and then removes exactly the given ones.
@@ -1359,7 +1270,6 @@ paths:
         "200":
           description: How many ACLs were new, and how many of those to remove existed.
           content: {application/json: {schema: {anyOf: [{type: object, required: [added, removed], properties: {added: {type: integer}, removed: {type: integer}}}, {$ref: "#/components/schemas/DryRun"}]}}}
-        default: {$ref: "#/components/responses/Error"}
   /audit:
     get:
       operationId: listAuditRecords
@@ -1377,7 +1287,6 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/AuditRecord"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /services:
     get:
       operationId: listServices
@@ -1406,7 +1315,6 @@ paths:
                         draining: {type: integer}
                         dns: {type: boolean}
                         mtls: {type: boolean}
-        default: {$ref: "#/components/responses/Error"}
   /services/{name}:
     parameters: [{$ref: "#/components/parameters/serviceName"}]
     get:
@@ -1430,7 +1338,6 @@ paths:
                   policy: {$ref: "#/components/schemas/ServicePolicy"}
                   policy_revision: {type: integer, description: 0 if the service has no policy.}
                   version: {type: string, description: "Opaque, and the same on all nodes."}
-        default: {$ref: "#/components/responses/Error"}
   /services/{name}/instances/{id}:
     parameters: [{$ref: "#/components/parameters/serviceName"}, {$ref: "#/components/parameters/instanceID"}]
     put:
@@ -1456,7 +1363,6 @@ paths:
                 session: {type: string, pattern: "^[A-Za-z0-9._-]{1,63}$", description: A value that is unique to the registering process.}
       responses:
         "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
-        default: {$ref: "#/components/responses/Error"}
     patch:
       operationId: updateInstance
       summary: Changes an instance's drain state or weight.
@@ -1472,7 +1378,6 @@ paths:
               properties: {draining: {type: boolean}, weight: {type: integer, minimum: 1, maximum: 10000}}
       responses:
         "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deregisterInstance
       summary: Removes an instance.
@@ -1480,7 +1385,6 @@ paths:
       parameters: [{$ref: "#/components/parameters/instanceSession"}]
       responses:
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /services/{name}/instances/{id}/heartbeat:
     parameters: [{$ref: "#/components/parameters/serviceName"}, {$ref: "#/components/parameters/instanceID"}]
     post:
@@ -1490,7 +1394,6 @@ paths:
       parameters: [{$ref: "#/components/parameters/instanceSession"}]
       responses:
         "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /services/{name}/certificate:
     parameters: [{$ref: "#/components/parameters/serviceName"}]
     post:
@@ -1512,7 +1415,6 @@ paths:
                   trust_bundle: {type: string}
                   expires_ms: {type: integer, description: Milliseconds since the Unix epoch.}
                   renew_after_ms: {type: integer, description: How long to wait before asking for the next one.}
-        default: {$ref: "#/components/responses/Error"}
   /services/{name}/policy:
     parameters: [{$ref: "#/components/parameters/serviceName"}]
     put:
@@ -1530,7 +1432,6 @@ paths:
         "200":
           description: The policy's revision, or the plan of a dry run.
           content: {application/json: {schema: {type: object, properties: {revision: {type: integer}, plan: {$ref: "#/components/schemas/LossPlan"}}}}}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteServicePolicy
       summary: Returns a service to the default policy.
@@ -1539,7 +1440,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
   /prometheus/targets:
     get:
       operationId: listPrometheusTargets
@@ -1559,7 +1459,6 @@ paths:
                   properties:
                     targets: {type: array, items: {type: string}}
                     labels: {type: object, additionalProperties: {type: string}}
-        default: {$ref: "#/components/responses/Error"}
   /mirrors:
     get:
       operationId: listMirrors
@@ -1585,7 +1484,6 @@ paths:
                         lag: {type: integer, description: "Offsets or revisions that the source had at `recorded_ms`, and the copy lacks."}
                         recorded_ms: {type: integer}
                         problems: {type: array, items: {type: string}}
-        default: {$ref: "#/components/responses/Error"}
   /backups:
     get:
       operationId: listBackups
@@ -1624,7 +1522,6 @@ paths:
                             unavailable: {type: integer, description: "Those of them that could not be read, which make it incomplete."}
                             bytes: {type: integer}
                             uploaded_bytes: {type: integer}
-        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: createBackup
       summary: Starts a backup of the cluster to this node's backup store. For cluster admins.
@@ -1640,7 +1537,6 @@ paths:
                 full: {type: boolean, description: "Share no chunks with the previous backup."}
       responses:
         "200": {$ref: "#/components/responses/BackupJob"}
-        default: {$ref: "#/components/responses/Error"}
   /backups/{name}/verify:
     post:
       operationId: verifyBackup
@@ -1650,7 +1546,6 @@ paths:
         - {name: name, in: path, required: true, description: "The backup's ID, or `latest`.", schema: {type: string}}
       responses:
         "200": {$ref: "#/components/responses/BackupJob"}
-        default: {$ref: "#/components/responses/Error"}
   /backups/{name}:
     get:
       operationId: getBackup
@@ -1681,7 +1576,6 @@ paths:
                         partitions: {type: integer}
                         groups: {type: integer, description: The groups that have offsets in a topic.}
                         omitted: {type: string, description: Why it is not in the backup.}
-        default: {$ref: "#/components/responses/Error"}
     delete:
       operationId: deleteBackup
       summary: Deletes one of this cluster's backups, and the data that no other backup shares. For cluster admins.
@@ -1693,7 +1587,6 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Plan"}
         "204": {description: Done.}
-        default: {$ref: "#/components/responses/Error"}
 
   /restores:
     post:
@@ -1729,7 +1622,6 @@ paths:
                 dry_run: {type: boolean}
       responses:
         "200": {$ref: "#/components/responses/BackupJob"}
-        default: {$ref: "#/components/responses/Error"}
 
   /backup-jobs:
     get:
@@ -1747,7 +1639,6 @@ paths:
                 properties:
                   items: {type: array, items: {$ref: "#/components/schemas/BackupJob"}}
                   total: {type: integer}
-        default: {$ref: "#/components/responses/Error"}
 
   /backup-jobs/{name}/resume:
     post:
@@ -1769,7 +1660,6 @@ paths:
                 plan_digest: {type: string, description: That of a dry run. The job fails if it would replace anything else.}
       responses:
         "200": {$ref: "#/components/responses/BackupJob"}
-        default: {$ref: "#/components/responses/Error"}
 
   /backup-jobs/{name}:
     delete:
@@ -1780,7 +1670,6 @@ paths:
         - {name: name, in: path, required: true, description: "The job's ID.", schema: {type: string}}
       responses:
         "200": {$ref: "#/components/responses/BackupJob"}
-        default: {$ref: "#/components/responses/Error"}
     get:
       operationId: getBackupJob
       summary: Shows a backup or restore of any node. For cluster admins.
@@ -1789,7 +1678,6 @@ paths:
         - {name: name, in: path, required: true, description: "The job's ID.", schema: {type: string}}
       responses:
         "200": {$ref: "#/components/responses/BackupJob"}
-        default: {$ref: "#/components/responses/Error"}
 
   /apply:
     post:
@@ -1822,7 +1710,6 @@ paths:
                 type: object
                 required: [changes, plan_id, plan]
                 properties: {plan_id: {type: string}, plan: {$ref: "#/components/schemas/LossPlan"}, changes: {type: array, items: {$ref: "#/components/schemas/Change"}}}
-        default: {$ref: "#/components/responses/Error"}
 
   /export:
     get:
@@ -1842,7 +1729,6 @@ paths:
                 properties:
                   tenants: {type: array, items: {$ref: "#/components/schemas/TenantResource"}}
                   omitted: {type: array, items: {type: string}}
-        default: {$ref: "#/components/responses/Error"}
 
   /health:
     get:
@@ -1860,7 +1746,6 @@ paths:
                 properties:
                   status: {type: string, enum: [ok, warning, critical, unknown]}
                   checks: {type: array, items: {$ref: "#/components/schemas/CheckResult"}}
-        default: {$ref: "#/components/responses/Error"}
   /diagnostics:
     get:
       operationId: getDiagnostics
@@ -1876,7 +1761,6 @@ paths:
                 required: [checks]
                 properties:
                   checks: {type: array, items: {$ref: "#/components/schemas/CheckResult"}}
-        default: {$ref: "#/components/responses/Error"}
   /traffic:
     get:
       operationId: getTraffic
@@ -1887,7 +1771,6 @@ paths:
         - {name: history_ms, in: query, description: "Add this much `history`; nodes keep ten minutes in memory.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
       responses:
         "200": {description: The rates and the busiest resources., content: {application/json: {schema: {$ref: "#/components/schemas/Traffic"}}}}
-        default: {$ref: "#/components/responses/Error"}
   /events:
     get:
       operationId: listEvents
@@ -1914,7 +1797,6 @@ paths:
                         level: {type: string}
                         message: {type: string}
                         fields: {type: object, additionalProperties: {type: string}}
-        default: {$ref: "#/components/responses/Error"}
   /slow-requests:
     get:
       operationId: listSlowRequests
@@ -1946,7 +1828,6 @@ paths:
                         duration_ms: {type: number}
                         status: {type: string}
                         trace_id: {type: string}
-        default: {$ref: "#/components/responses/Error"}
   /debug-bundle:
     get:
       operationId: getDebugBundle
@@ -1954,7 +1835,6 @@ paths:
       tags: [diagnosis]
       responses:
         "200": {description: The archive., content: {application/gzip: {}}}
-        default: {$ref: "#/components/responses/Error"}
   /debug-profile:
     post:
       operationId: takeProfile
@@ -1996,7 +1876,6 @@ paths:
                       properties:
                         subsystem: {type: string}
                         bytes: {type: integer}
-        default: {$ref: "#/components/responses/Error"}
 
 components:
   securitySchemes:

@@ -106,6 +106,10 @@ def test_the_served_document_is_the_source_and_is_valid(tenants, tmp_path):
     schemas = source["components"]["schemas"]
     for name in "ACL CachePrefixResource KeyspaceResource QuotaName TopicResource".split():
         schemas[name] = served["components"]["schemas"][name]
+    for method, path in operations():
+        source["paths"][path][method.lower()]["responses"]["default"] = {
+            "$ref": "#/components/responses/Error"
+        }
     assert served == source
     (tmp_path / "openapi.json").write_text(json.dumps(served))
     run(TOOLS / "openapi-spec-validator", tmp_path / "openapi.json")

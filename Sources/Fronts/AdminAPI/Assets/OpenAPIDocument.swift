@@ -9,7 +9,15 @@ public enum OpenAPIDocument {
     public static func value() throws -> JSONValue {
         let text = String(decoding: EmbeddedFiles.all["openapi.yaml"] ?? [], as: UTF8.self)
         var document = JSONValue(try YAMLNode.parse(text, depthMax: 32))
-        document.fill(from: ["components": ["schemas": schemas]])
+        let failure: JSONValue = [
+            "responses": ["default": ["$ref": "#/components/responses/Error"]]
+        ]
+        let paths = document["paths"]?.fields.mapValues { item in
+            JSONValue.fields(
+                item.fields.filter { $0.key != "parameters" }.mapValues { _ in failure }
+            )
+        }
+        document.fill(from: ["paths": .fields(paths ?? [:]), "components": ["schemas": schemas]])
         return document
     }
 
