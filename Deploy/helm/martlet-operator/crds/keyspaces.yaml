@@ -63,6 +63,9 @@ spec:
                   maxLength: 63
                   pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
                 # generated
+                replicas: {"description":"3 or 5. If it is omitted, a new keyspace gets the cluster's default and an existing one keeps its count.","enum":[3,5],"type":"integer"}
+                regions: {"description":"The only regions that may hold replicas. Default: those of the tenant.","items":{"maxLength":255,"minLength":1,"type":"string"},"maxItems":100,"type":"array","x-kubernetes-list-type":"set"}
+                leaderRegion: {"description":"The region that should lead.","maxLength":255,"type":"string"}
                 # end
                 deletionPolicy:
                   type: string

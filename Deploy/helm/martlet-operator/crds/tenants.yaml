@@ -71,6 +71,14 @@ spec:
                   description: Limits of the whole tenant, such as 500 or 10Gi. Rates are per second.
                   properties:
                     # generated
+                    request-rate: {"x-kubernetes-int-or-string":true}
+                    write-rate: {"x-kubernetes-int-or-string":true}
+                    read-rate: {"x-kubernetes-int-or-string":true}
+                    connections: {"x-kubernetes-int-or-string":true}
+                    watches: {"x-kubernetes-int-or-string":true}
+                    storage: {"x-kubernetes-int-or-string":true}
+                    partitions: {"x-kubernetes-int-or-string":true}
+                    keyspaces: {"x-kubernetes-int-or-string":true}
                     # end
                 suspended:
                   type: boolean

@@ -64,6 +64,9 @@ spec:
                   maxLength: 249
                   pattern: "^[A-Za-z0-9._-]+$"
                 # generated
+                partitions: {"description":"The partition count, which can only be increased. If it is omitted, a new topic gets the cluster's default and an existing one keeps its count.","maximum":2147483647,"minimum":1,"type":"integer"}
+                replicas: {"description":"The replicas of each partition. If it is omitted, a new topic gets the cluster's default and an existing one keeps its count.","maximum":32767,"minimum":1,"type":"integer"}
+                settings: {"additionalProperties":{"x-kubernetes-preserve-unknown-fields":true},"description":"Topic settings such as `retention.ms`. Those that it lacks have their defaults.","maxProperties":100,"type":"object"}
                 # end
                 deletionPolicy:
                   type: string

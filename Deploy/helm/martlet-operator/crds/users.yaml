@@ -103,6 +103,11 @@ spec:
                   description: The user's limits on each node, such as 500 or 10Mi. Rates are per second.
                   properties:
                     # generated
+                    request-rate: {"x-kubernetes-int-or-string":true}
+                    write-rate: {"x-kubernetes-int-or-string":true}
+                    read-rate: {"x-kubernetes-int-or-string":true}
+                    connections: {"x-kubernetes-int-or-string":true}
+                    watches: {"x-kubernetes-int-or-string":true}
                     # end
                 deletionPolicy:
                   type: string
