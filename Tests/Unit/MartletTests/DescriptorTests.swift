@@ -1,4 +1,5 @@
 import MartletJSON
+import MartletNodeSettings
 import Testing
 
 @testable import MartletAdminAPI
