@@ -14,8 +14,7 @@ final class ShardFrontHost: FrontHost {
     private var cachedMembers: (metadataVersion: UInt64, list: [ClusterMember])?
 
     /// The completions that wait for a worker or for another shard.
-    private var continuations: [UInt64: (any Sendable) -> Void] = [:]
-    private var lastContinuation: UInt64 = 0
+    private var continuations = ReplyTable<(any Sendable) -> Void>()
 
     init(_ shard: Shard, of node: NodeRuntime, turns: TurnScheduler) {
         self.shard = shard
@@ -60,13 +59,12 @@ final class ShardFrontHost: FrontHost {
     private func suspend<Value: Sendable>(
         _ completion: @escaping (Value) -> Void
     ) -> @Sendable (Value) -> Void {
-        lastContinuation += 1
-        let (id, mailbox) = (lastContinuation, node.mailbox(of: shard.id))
-        continuations[id] = { if let value = $0 as? Value { completion(value) } }
+        let mailbox = node.mailbox(of: shard.id)
+        let id = continuations.add { if let value = $0 as? Value { completion(value) } }
         return { value in
             mailbox.post(
                 .task {
-                    $0.host.continuations.removeValue(forKey: id)?(value)
+                    $0.host.continuations.take(id)?(value)
                     $0.flushFronts()
                 }
             )

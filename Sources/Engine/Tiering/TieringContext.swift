@@ -46,8 +46,7 @@ final class TieringContext {
     var storeClock: (time: Int64, at: Instant)?
 
     private let post: TieringService.Poster
-    private var continuations: [UInt64: (any Sendable) -> Void] = [:]
-    private var lastContinuation: UInt64 = 0
+    private var continuations = ReplyTable<(any Sendable) -> Void>()
     private var timers: [(due: Instant, fire: () -> Void)] = []
     private var nextWarning = Instant.zero
     private var knownKeys: RemoteKeys?
@@ -250,7 +249,7 @@ final class TieringContext {
     }
 
     func resume(_ id: UInt64, with value: any Sendable) {
-        continuations.removeValue(forKey: id)?(value)
+        continuations.take(id)?(value)
     }
 
     private func download<Value: Sendable>(
@@ -315,9 +314,7 @@ final class TieringContext {
     private func suspend<Value: Sendable>(
         _ then: @escaping (Value) -> Void
     ) -> @Sendable (Value) -> Void {
-        lastContinuation += 1
-        let (id, post) = (lastContinuation, post)
-        continuations[id] = { if let value = $0 as? Value { then(value) } }
-        return { value in post { $0.context.resume(id, with: value) } }
+        let id = continuations.add { if let value = $0 as? Value { then(value) } }
+        return { [post] value in post { $0.context.resume(id, with: value) } }
     }
 }

@@ -37,7 +37,7 @@ public final class CacheFront: ProtocolFront {
     /// The memory of connections, and of other nodes' batches, which one queue could leave waiting for each other.
     let buffers: BufferQueue
     let peerBuffers: BufferQueue
-    var queryReplies = QueryReplies()
+    var queryReplies = ReplyTable<(CacheQuery.Response) -> Void>()
 
     private(set) var isShuttingDown = false
     private var storage = StorageGauge()
@@ -157,7 +157,7 @@ public final class CacheFront: ProtocolFront {
     public func close() {
         durable.close()
         bus?.close()
-        queryReplies = QueryReplies()
+        queryReplies.removeAll()
     }
 
     public var traffic: TrafficTable { durable.traffic }

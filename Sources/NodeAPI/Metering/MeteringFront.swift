@@ -28,8 +28,7 @@ public final class MeteringFront: ProtocolFront {
     private var isShuttingDown = false
 
     /// This shard's replies that wait for the audit log.
-    private var replies: [UInt64: () -> Void] = [:]
-    private var lastReply: UInt64 = 0
+    private var replies = ReplyTable<() -> Void>()
 
     /// The minute to which the shard's usage counters belong, and when they are taken next.
     private var minute: Int64
@@ -125,9 +124,8 @@ public final class MeteringFront: ProtocolFront {
     }
 
     private func awaitAudit(_ completion: @escaping () -> Void) {
-        lastReply += 1
-        replies[lastReply] = completion
-        router.send(to: .home) { [id = lastReply, shard = router.shard] home in
+        let id = replies.add(completion)
+        router.send(to: .home) { [shard = router.shard] home in
             home.writer?.hold { [unowned home] in home.router.send(to: shard) { $0.release(id) } }
             home.write(at: home.context.clock.now)
         }
@@ -135,7 +133,7 @@ public final class MeteringFront: ProtocolFront {
 
     /// The turn flushes the front that replies.
     private func release(_ id: UInt64) {
-        replies.removeValue(forKey: id)?()
+        replies.take(id)?()
         context.host.requestTurn()
     }
 

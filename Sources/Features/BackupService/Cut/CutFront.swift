@@ -47,8 +47,7 @@ public final class CutFront: ProtocolFront {
     private var cuts: [Cut] = []
 
     /// The replies that wait for another shard or a worker.
-    private var replies: [UInt64: Reply] = [:]
-    private var lastReply: UInt64 = 0
+    private var replies = ReplyTable<Reply>()
 
     public init(_ context: FrontContext) {
         self.context = context
@@ -74,7 +73,10 @@ public final class CutFront: ProtocolFront {
 
     public func beginShutdown() {}
 
-    public func close() { (cuts, replies) = ([], [:]) }
+    public func close() {
+        cuts = []
+        replies.removeAll()
+    }
 
     /// Passes a request to the shard of its group, or to all.
     private func serve(_ request: CutRequest, reply: @escaping Reply) {
@@ -108,19 +110,13 @@ public final class CutFront: ProtocolFront {
     }
 
     private func call(_ request: CutRequest, on shard: ShardID, reply: @escaping Reply) {
-        let number = register(reply)
+        let number = replies.add(reply)
         router.send(to: shard) { front in
             front.execute(request) { response in
-                front.router.send(to: .home) { $0.replies.removeValue(forKey: number)?(response) }
+                front.router.send(to: .home) { $0.replies.take(number)?(response) }
             }
             front.context.host.requestTurn()
         }
-    }
-
-    private func register(_ reply: @escaping Reply) -> UInt64 {
-        lastReply += 1
-        replies[lastReply] = reply
-        return lastReply
     }
 
     private func execute(_ request: CutRequest, reply: @escaping Reply) {
@@ -187,13 +183,13 @@ public final class CutFront: ProtocolFront {
         switch state(of: group, in: cut, reply: reply) {
         case .partition(let partition): reply(Response(partition))
         case .keyspace(let keyspace, let isImporting):
-            let number = register(reply)
+            let number = replies.add(reply)
             let ticket = router.offload(to: context.readers) {
                 KeyspaceAtCut(keyspace, isImporting: isImporting, as: role).map { Response($0) }
             } completion: { (front: CutFront, response: Response?) in
-                front.replies.removeValue(forKey: number)?(response ?? Self.unreadable)
+                front.replies.take(number)?(response ?? Self.unreadable)
             }
-            if ticket == nil { replies.removeValue(forKey: number)?(.pending) }
+            if ticket == nil { replies.take(number)?(.pending) }
         case .coordinator, .other: reply(.failed("it is neither a keyspace nor a partition"))
         case nil: break
         }
@@ -211,7 +207,7 @@ public final class CutFront: ProtocolFront {
         guard block == reader.nextBlock, let export = reader.export else {
             return reply(block &+ 1 == reader.nextBlock ? reader.lastResponse : .pending)
         }
-        let (number, token) = (register(reply), cut.token)
+        let (number, token) = (replies.add(reply), cut.token)
         let ticket = router.offload(to: context.readers, as: block == 0 ? .fresh : .continuation) {
             () -> (GroupExport, ByteSlice?) in
             var export = export
@@ -227,9 +223,9 @@ public final class CutFront: ProtocolFront {
                     lastResponse: response
                 )
             }
-            front.replies.removeValue(forKey: number)?(response)
+            front.replies.take(number)?(response)
         }
-        guard ticket != nil else { return replies.removeValue(forKey: number)?(.pending) ?? () }
+        guard ticket != nil else { return replies.take(number)?(.pending) ?? () }
         cut.readers[group] = Reader(
             export: nil,
             nextBlock: block,

@@ -21,22 +21,6 @@ extension CacheFront {
     }
 }
 
-/// The replies that wait for a task, which cannot hold them because they belong to the shard.
-struct QueryReplies {
-    typealias Reply = (CacheQuery.Response) -> Void
-
-    private var replies: [UInt64: Reply] = [:]
-    private var lastNumber: UInt64 = 0
-
-    mutating func add(_ reply: @escaping Reply) -> UInt64 {
-        lastNumber += 1
-        replies[lastNumber] = reply
-        return lastNumber
-    }
-
-    mutating func take(_ number: UInt64) -> Reply? { replies.removeValue(forKey: number) }
-}
-
 extension CacheNode {
     fileprivate func prefixes(for query: CacheQuery) async -> [String]? {
         if let keyspace = query.keyspace {

@@ -26,8 +26,7 @@ final class RoundThreads {
     /// Where there are tenants, each gets half of these limits.
     private let readerGate = JobGate(limit: 4, limitsSoleTenant: true)
     private let longGate = JobGate(limit: 2)
-    private var completions: [UInt64: Completion] = [:]
-    private var lastNumber: UInt64 = 0
+    private var completions = ReplyTable<Completion>()
 
     init(_ context: FrontContext, node: CacheNode, router: Router<CacheFront>) {
         self.context = context
@@ -35,7 +34,7 @@ final class RoundThreads {
         self.router = router
     }
 
-    func close() { completions = [:] }
+    func close() { completions.removeAll() }
 
     /// Calls `completion` on the shard, with nil if the round is too long for the pool.
     func run(
@@ -48,9 +47,7 @@ final class RoundThreads {
         let (gate, threads) =
             pool == .readers
             ? (readerGate, context.readers) : (longGate, node.longRounds ?? context.readers)
-        lastNumber += 1
-        let number = lastNumber
-        completions[number] = { outcome in
+        let number = completions.add { outcome in
             gate.finish(for: holder)
             completion(outcome)
         }
@@ -61,7 +58,7 @@ final class RoundThreads {
                 let start = node.now().instant
                 let outcome = round.run(on: keyspace, mayTakeLong: pool == .longRounds)
                 node.chargeTime(since: start, to: round.tenant)
-                post { $0.durable.threads.completions.removeValue(forKey: number)?(outcome) }
+                post { $0.durable.threads.completions.take(number)?(outcome) }
             }
             return ticket != nil
         }
