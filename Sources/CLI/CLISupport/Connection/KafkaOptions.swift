@@ -47,7 +47,7 @@ package struct KafkaOptions: ParsableArguments {
         guard topics?.contains(named) != true else {
             return CommandFailure(
                 failure: message,
-                cause: "the topic exists, but the partition does not",
+                cause: "a topic of that name exists, but this partition is not part of it",
                 fix: "martlet topic describe \(named)"
             )
         }

@@ -1,6 +1,7 @@
 import MartletCLISupport
 import MartletClientCore
 import MartletCompression
+import MartletKafkaWire
 import MartletModel
 import MartletResources
 import MartletStreams
@@ -17,6 +18,9 @@ struct PartitionTail {
     private static let probeGrowth: Int64 = 16
 
     let partition: TopicPartition
+
+    /// From before the offsets were looked up, so that they cannot be applied to a recreated topic.
+    let topicID: KafkaUUID
     var committedOnly: Bool = true
     let client: KafkaClient
 
@@ -55,6 +59,7 @@ struct PartitionTail {
         while position < offsets.upperBound, count < limit,
             let answer = try await client.partitions.fetchBatches(
                 of: partition,
+                topicID: topicID,
                 from: position,
                 committedOnly: committedOnly,
                 bytesMax: Self.fetchBytes
@@ -89,6 +94,7 @@ extension RecordPosition {
         guard case .beforeEnd(let count) = self, count > 0 else {
             return try await offsets(in: topic, partitions: partitions, of: client)
         }
+        let topicID = try await client.topics.describeWhenLed(topic).topicID
         var found = try await Self.start.offsets(in: topic, partitions: partitions, of: client)
         let ends: [Int32: Int64] = try await client.partitions.offsets(
             of: committedOnly ? .committedEnd : .end,
@@ -99,6 +105,7 @@ extension RecordPosition {
             guard let start = found[index], start < end else { continue }
             let tail: PartitionTail = PartitionTail(
                 partition: TopicPartition(topic, index),
+                topicID: topicID,
                 committedOnly: committedOnly,
                 client: client
             )
@@ -118,9 +125,14 @@ extension OffsetReset {
         guard case .beforeEnd(let count) = position else { return }
         for move in moves where move.offset > IdentifierClock.gapMin {
             let index: Int32 = move.partition
+            let topicID = try await client.topics.describeWhenLed(topic).topicID
             let found = try await position.recordOffsets(in: topic, partitions: [index], of: client)
             let distant: Int64 = move.offset - IdentifierClock.gapMin
-            let tail = PartitionTail(partition: TopicPartition(topic, index), client: client)
+            let tail = PartitionTail(
+                partition: TopicPartition(topic, index),
+                topicID: topicID,
+                client: client
+            )
             guard let start = found[index], start < distant,
                 try await tail.hasRecords(in: start..<distant)
             else { continue }

@@ -42,11 +42,10 @@ struct SourcePartition {
             isolationLevel: 1,
             topics: [topic]
         )
-        // Version 13 names the topic by its ID, so it cannot return the records of a successor.
         let response: FetchResponse = try await client.send(
             request,
             at: leader,
-            versionLimit: topicID == .zero ? 12 : 13
+            versionLimit: request.versionLimit
         ).get()
         try response.errorCode.require("the source")
         guard let answer = response.topics.first?.partitions.first else {

@@ -81,12 +81,17 @@ extension KafkaCluster {
 
     /// Sends each broker its request at once, and omits the brokers that do not answer.
     func callAvailable<Request: KafkaMessage, Response: KafkaMessage>(
-        _ requests: [Int32: Request]
+        _ requests: [Int32: Request],
+        versionLimit: Int16? = nil
     ) async -> [Int32: Response] {
         await withTaskGroup(of: (Int32, Response?).self) { group in
             for (broker, request) in requests.sorted(by: { $0.key < $1.key }) where broker >= 0 {
                 group.addTask {
-                    let response: Response? = try? await self.call(request, at: broker)
+                    let response: Response? = try? await self.call(
+                        request,
+                        at: broker,
+                        versionLimit: versionLimit
+                    )
                     return (broker, response)
                 }
             }

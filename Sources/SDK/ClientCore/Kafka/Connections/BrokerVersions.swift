@@ -46,3 +46,10 @@ extension KafkaAPI {
         }
     }
 }
+
+extension FetchRequest {
+    /// Version 13 if each topic has its ID, so that a topic created again under its name cannot answer.
+    ///
+    /// The topics need their names too, for a broker without that version.
+    public var versionLimit: Int16? { topics.allSatisfy { $0.topicID != .zero } ? 13 : nil }
+}

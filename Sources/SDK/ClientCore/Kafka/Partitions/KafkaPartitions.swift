@@ -84,6 +84,8 @@ public struct KafkaPartitions: Sendable {
 
     /// Fetches once from each available partition that has a position, without waiting for records.
     ///
+    /// No partition of a deleted topic is available, even if another topic has taken its name.
+    ///
     /// - Throws: `KafkaClientError.refused` if the caller may not read the topic.
     public func fetchAvailable(
         from positions: [Int32: Int64],
@@ -108,10 +110,13 @@ public struct KafkaPartitions: Sendable {
                 minBytes: 1,
                 maxBytes: Self.browsedResponseBytes,
                 isolationLevel: 1,
-                topics: [FetchRequest.Topic(name: name, partitions: $0)]
+                topics: [FetchRequest.Topic(name: name, topicID: topic.topicID, partitions: $0)]
             )
         }
-        let responses: [Int32: FetchResponse] = await cluster.callAvailable(requests)
+        let responses: [Int32: FetchResponse] = await cluster.callAvailable(
+            requests,
+            versionLimit: requests.values.first?.versionLimit
+        )
         var fetched: [Int32: FetchedPartition] = [:]
         var bytesLeft = Self.browsedRecordBytes
         for answer in responses.sorted(by: { $0.key < $1.key }).flatMap(\.value.topics).flatMap(
@@ -138,9 +143,12 @@ public struct KafkaPartitions: Sendable {
 
     /// Fetches at least one whole batch from the partition's leader; the log must extend past `position`.
     ///
+    /// With a `topicID`, a topic that has been created again counts as deleted.
+    ///
     /// - Returns: Nil if `position` is outside the log.
     public func fetchBatches(
         of partition: TopicPartition,
+        topicID: KafkaUUID = .zero,
         from position: Int64,
         committedOnly: Bool,
         bytesMax: Int32
@@ -148,6 +156,7 @@ public struct KafkaPartitions: Sendable {
         try await atLeader(of: partition) { (leader) async throws(KafkaClientError) in
             let answer = try await fetchOnce(
                 partition,
+                topicID: topicID,
                 from: position,
                 at: leader,
                 committedOnly: committedOnly,
@@ -155,6 +164,9 @@ public struct KafkaPartitions: Sendable {
                 waitMilliseconds: 500
             )
             guard answer.errorCode != .offsetOutOfRange else { return nil }
+            guard answer.errorCode != .unknownTopicID else {
+                throw .refused(.unknownTopicOrPartition, "\(partition.subject) was deleted")
+            }
             guard answer.errorCode == KafkaErrorCode.none else {
                 throw answer.errorCode.fetchError(of: "offset \(position) of \(partition.subject)")
             }
@@ -254,6 +266,7 @@ public struct KafkaPartitions: Sendable {
     /// Sends one fetch for one partition; the caller checks the partition's error code.
     private func fetchOnce(
         _ partition: TopicPartition,
+        topicID: KafkaUUID = .zero,
         from position: Int64,
         at broker: Int32,
         committedOnly: Bool,
@@ -265,14 +278,19 @@ public struct KafkaPartitions: Sendable {
             fetchOffset: position,
             partitionMaxBytes: bytesMax
         )
+        let name = ByteSlice(partition.topic)
         let request = FetchRequest(
             maxWaitMs: waitMilliseconds,
             minBytes: 1,
             maxBytes: bytesMax,
             isolationLevel: committedOnly ? 1 : 0,
-            topics: [FetchRequest.Topic(name: ByteSlice(partition.topic), partitions: [wanted])]
+            topics: [FetchRequest.Topic(name: name, topicID: topicID, partitions: [wanted])]
         )
-        let response: FetchResponse = try await cluster.call(request, at: broker)
+        let response: FetchResponse = try await cluster.call(
+            request,
+            at: broker,
+            versionLimit: request.versionLimit
+        )
         try response.errorCode.check(about: partition.subject)
         guard let answer = response.topics.first?.partitions.first else {
             throw .invalidResponse("Fetch lacks the requested partition")

@@ -12,9 +12,6 @@ struct LeaderFetcher: Sendable {
     /// Far below the limit of a frame, whatever the buffer size.
     private static let responseBytesMax = 16 << 20
 
-    /// The first version of Fetch that names topics by ID.
-    private static let versionWithIDs: Int16 = 13
-
     private let node: Int32
     private let context: ConsumerContext
     private let connection: DedicatedConnection
@@ -165,7 +162,7 @@ struct LeaderFetcher: Sendable {
             request,
             at: node,
             heldFor: configuration.maxFetchWait,
-            versionMax: topics.allSatisfy { $0.topicID != .zero } ? Self.versionWithIDs : nil
+            versionMax: request.versionLimit
         )
         try response.errorCode.check(about: "records of '\(fetches[0].partition.topic)'")
         let names = Dictionary(topics.map { ($0.topicID, $0.name.text) }) { first, _ in first }
