@@ -16,21 +16,45 @@ struct TypedCallTests {
 
     private static let errorText = LineRule(
         name: "switch on an error's reason or code instead of its text",
-        layers: layers,
-        words: ["message", "eason", "description", "error)", ".refused("],
+        // The checkers read errors as the manual describes them, independently of the product's table.
+        layers: Set(SourceFile.sources.map(\.layer)).subtracting(["Verification"]),
+        exempt: ["HistoryCheck"],
+        words: ["essage", "eason", "description", "summary", "error)", ".refused(", "text.has"],
         caught: [
             #"case _ where message.contains("compacted"):"#,
             #"guard APIError(error).message == "no leader" else {"#,
             #"if "\(error)".hasSuffix("not found") {"#,
             #"response.cancelReason.contains("too many")"#,
             #"guard case .refused(_, "no leader") = error else {"#,
+            "status?.message.hasSuffix(text) == true", "message?.utf8.starts(with: known)",
+            "refusals.contains(where: message.hasPrefix)", "reason.firstRange(of: setting) != nil",
+            #"if case .error(let text) = reply, text.hasPrefix("BUSY") {"#,
         ],
-        spared: ["guard error.reason == .compacted else {", #"throw .refused(code, "no leader")"#]
+        spared: [
+            "guard error.reason == .compacted else {", #"throw .refused(code, "no leader")"#,
+            #"text.hasPrefix("/")"#, "messages.contains(where: isLarge)",
+        ]
     ) { line in
-        let comparison =
-            /(?:message|[rR]eason|description|error\)")(?:\.(?:contains|has\w+fix)\(| [!=]= )"[^"]/
-        return line.contains(comparison) || line.contains(#".refused(_, ""#)
+        let subject = /(?:[mM]essage|[rR]eason|description|summary|error\)")\??(?:\.utf8)?/
+        let test = /\.(?:contains\(|has\w+fix|starts\(|firstRange|\w+Match\()| [!=]= "[^"]/
+        return line.matches(of: subject).contains {
+            line[$0.range.upperBound...].starts(with: test)
+        }
+            || line.contains(#".refused(_, ""#)
+            || line.contains(/\.(?:error|rejected)\(let text\).* text\.has/)
     }
+
+    /// The files that may read an error's text, and why.
+    private static let textReaders = [
+        "EtcdStatus.swift": "the table of etcd's protocol, which tells errors apart by their text",
+        "EtcdWatch.swift": "a watch's cancellation has its gRPC code in its text",
+        "ConnectionFailure.swift": "NIOSSL has BoringSSL's codes only as text",
+        "ServiceError.swift": "S3 has one code for all causes of a denial",
+        "KubernetesError.swift": "Kubernetes has no code for these",
+        "Execution.swift": "SQLite has one code for all errors in a statement",
+        "Connection+Admin.swift": "the admin API has one code for all denials; it selects advice",
+        "TopicReconciler.swift": "Kafka names the setting that it rejects only in the text",
+    ]
 
     /// The files that connect to another process, and why.
     private static let networkClients = [
@@ -38,16 +62,19 @@ struct TypedCallTests {
         "RemoteImportTarget.swift": "the CLI and the mirror import over the network",
     ]
 
+    private func namesOfFiles(breaking rule: LineRule) -> [String] {
+        let files = SourceFile.sources.filter { !rule.faults(in: [$0]).isEmpty }
+        return files.compactMap { $0.path.split(separator: "/").last.map(String.init) }
+    }
+
     @Test func nodeCodeUsesNoNetworkClient() {
-        let files = SourceFile.sources.filter { !Self.wireClient.faults(in: [$0]).isEmpty }
-        let names = files.compactMap { $0.path.split(separator: "/").last.map(String.init) }
+        let names = namesOfFiles(breaking: Self.wireClient)
         #expect(names.sorted() == Self.networkClients.keys.sorted(), "\(Self.wireClient.name)")
     }
 
-    @Test func nodeCodeMatchesNoErrorText() {
-        // It reproduces which errors etcd's Lock service passes on without their code.
-        let files = SourceFile.sources.filter { !$0.path.hasSuffix("/RecipeKeys.swift") }
-        #expect(Self.errorText.faults(in: files) == [])
+    @Test func errorTextIsReadOnlyWhereAProtocolHasNoCode() {
+        let names = namesOfFiles(breaking: Self.errorText)
+        #expect(names.sorted() == Self.textReaders.keys.sorted(), "\(Self.errorText.name)")
     }
 
     @Test(arguments: [wireClient, errorText])

@@ -79,9 +79,7 @@ extension ClientError {
     init(_ error: OperationError) {
         let isThrottled =
             error.refusal == .tooManyRequests || error.kafka.code == .throttlingQuotaExceeded
-        let code = error.kind.rawValue
         let message = isThrottled ? "etcdserver: too many requests" : "martlet: \(error.message)"
-        let reason = isThrottled ? .throttled : FailureReason(code: code)
-        self = .refused(EtcdStatus(reason, code: code, message: message))
+        self = .refused(code: error.kind.rawValue, message)
     }
 }

@@ -13,21 +13,20 @@ public struct EtcdStatus: Sendable, Equatable {
         self.message = message
     }
 
-    /// Classifies a status that has arrived over the network.
+    /// Classifies a status, whether it is a node's own or has arrived over the network.
     ///
     /// etcd uses one code for several errors, so its protocol identifies them by their text (`rpctypes`).
     /// Only the start of a message counts, because the rest may quote a name that a user chose.
     public init(code: Int, message: String) {
-        let known = Self.prefixes.first { message.utf8.starts(with: $0.key.utf8) }
-        self.init(known?.value ?? FailureReason(code: code), code: code, message: message)
+        let known = Self.reasons.filter { message.hasPrefix($0.key) }.map(\.value)
+        let reason = known.first { $0.code == code } ?? known.first ?? FailureReason(code: code)
+        self.init(reason, code: code, message: message)
     }
 
-    /// The details that follow "database space exceeded" in `message` if the limit is not a quota.
-    public static let diskFullDetail = "a node's disk is full"
-    public static let memoryFullDetail = "a node's memory for keys is full"
-
-    /// The first match counts.
-    private static let prefixes: KeyValuePairs<String, FailureReason> = [
+    /// The starts of the messages that say more than their codes.
+    ///
+    /// Of several matches, the first that has the status's code counts, or else the first.
+    static let reasons: KeyValuePairs<String, FailureReason> = [
         "etcdserver: mvcc: required revision has been compacted": .compacted,
         "etcdserver: mvcc: database space exceeded": .noSpace,
         "etcdserver: request is too large": .requestTooLarge,
@@ -39,23 +38,74 @@ public struct EtcdStatus: Sendable, Equatable {
         "etcdserver: authentication is not enabled": .authenticationDisabled,
         "etcdserver: authentication failed": .authenticationFailed,
         "etcdserver: invalid auth token": .unauthenticated,
+        "etcdserver: revision of auth store is old": .unauthenticated,
         "etcdserver: permission denied": .permissionDenied,
+        "etcdserver: the user's permissions changed": .permissionsChanged,
+        "etcdserver: rpc not supported for learner": .unsupportedByLearner,
         "etcdserver: can only promote a learner member which": .learnerNotReady,
         "etcdserver: can only promote a learner member": .notLearner,
         "etcdserver: the member is promoted, but": .promotionIncomplete,
         "etcdserver: no leader": .noLeader,
+        "etcdserver: request timed out": .proposalTimedOut,
         "etcdserver: unhealthy cluster": .unhealthyCluster,
         "etcdserver: the keyspace is halted": .unavailable,
-        "martlet: this member cannot read a value": .unavailable,
+        // etcd passes these on from its libraries, with the code Unknown.
+        "mvcc: required revision has been compacted": .compacted,
+        "lease not found": .leaseNotFound,
+        "context deadline exceeded": .timedOut,
+        "raft proposal dropped": .outcomeUnknown,
         "grpc: received message": .messageTooLarge,
-        "grpc: trying to send message larger": .messageTooLarge,
-        "trying to send message larger": .messageTooLarge,
+        "grpc: trying to send message larger": .responseTooLarge,
+        "trying to send message larger": .responseTooLarge,
+        "martlet: the request was not executed, because it would return": .messageTooLarge,
+        "martlet: the write was applied at revision": .responseLost,
+        "martlet: nothing was reverted: the keys need": .requestTooLarge,
+        "martlet: nothing was reverted: the keys need": .noSpace,
         "martlet: an import into this keyspace": .importInProgress,
         "martlet: refusing to remove the member": .needsAcceptance,
         "martlet: removing the member would lose": .removalLosesData,
+        "martlet: this member cannot read a value": .unavailable,
         "martlet: no node with a replica": .unavailable,
         "martlet: the node has not caught up": .unavailable,
         "martlet: the cluster's authentication requirement": .unavailable,
         "martlet: cannot get the keys of the token's issuer": .unavailable,
     ]
+}
+
+// The parts of a message: "PREFIX: failure: detail" from etcd, "PREFIX: failure; fix" from Martlet.
+extension EtcdStatus {
+    /// Whose error it is, by the prefix of its message.
+    public enum Origin: String, Sendable, CaseIterable {
+        case etcd = "etcdserver: "
+        case martlet = "martlet: "
+
+        /// Nil for gRPC's own errors.
+        public init?(of message: String) {
+            let found = Self.allCases.first { message.hasPrefix($0.rawValue) }
+            guard let found else { return nil }
+            self = found
+        }
+    }
+
+    /// What is full, by the detail that ends the message.
+    public enum Shortage: String, Sendable, CaseIterable {
+        case disk = "a node's disk is full"
+        case memory = "a node's memory for keys is full"
+    }
+
+    public var origin: Origin? { Origin(of: message) }
+
+    /// Nil unless the reason is `noSpace` and the limit is not a quota.
+    public var shortage: Shortage? {
+        reason == .noSpace ? Shortage.allCases.first { message.hasSuffix($0.rawValue) } : nil
+    }
+
+    /// The message without the prefix of its origin.
+    public var text: String { String(message.dropFirst(origin?.rawValue.count ?? 0)) }
+
+    /// The message without the advice that may end one of Martlet's own, and that advice.
+    public var parts: (failure: String, fix: String?) {
+        let parts = message.split(separator: "; ", maxSplits: 1).map(String.init)
+        return origin == .martlet && parts.count == 2 ? (parts[0], parts[1]) : (message, nil)
+    }
 }

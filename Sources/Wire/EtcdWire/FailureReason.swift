@@ -4,8 +4,11 @@ public enum FailureReason: Sendable {
     case requestTooLarge
     case tooManyOperations
 
-    /// A request or response exceeds gRPC's limit; if it was the response, a write has been applied.
+    /// A request exceeds gRPC's limit, or was rejected because its response would.
     case messageTooLarge
+
+    /// A response exceeds gRPC's limit, which etcd notices only after it has applied a write.
+    case responseTooLarge
 
     case compacted
 
@@ -27,6 +30,9 @@ public enum FailureReason: Sendable {
     case authenticationFailed
     case authenticationDisabled
     case permissionDenied
+
+    /// A stream has ended because the caller's rights changed; opening it again checks them.
+    case permissionsChanged
 
     /// A rate quota is used up, or the node is overloaded.
     case throttled
@@ -53,19 +59,45 @@ public enum FailureReason: Sendable {
     case unhealthyCluster
     case notLearner
     case learnerNotReady
+    case unsupportedByLearner
 
     /// A promoted member does not vote in all groups yet.
     case promotionIncomplete
 
-    /// The request was not applied.
     case noLeader, unavailable
-
-    /// A write may or may not have been applied.
     case outcomeUnknown, timedOut, cancelled
 
+    /// The server's own timeout has passed, rather than the caller's.
+    case proposalTimedOut
+
+    /// A write was applied, but its response cannot be built.
+    case responseLost
+
+    case corrupt
     case unimplemented
     case internalError
     case unknown
+
+    /// What a failure promises about the request's effect.
+    public enum Outcome: Sendable {
+        case executed, notExecuted, unknown
+    }
+
+    public var outcome: Outcome {
+        switch self {
+        case .responseLost, .promotionIncomplete: .executed
+        case .outcomeUnknown, .timedOut, .proposalTimedOut, .cancelled, .responseTooLarge,
+            .permissionsChanged, .internalError, .unknown:
+            .unknown
+        case .invalid, .requestTooLarge, .tooManyOperations, .messageTooLarge, .compacted,
+            .outOfRange, .notFound, .leaseNotFound, .alreadyExists, .leaseExists, .loginRequired,
+            .unauthenticated, .authenticationFailed, .authenticationDisabled, .permissionDenied,
+            .throttled, .noSpace, .exhausted, .failedPrecondition, .importInProgress, .aborted,
+            .needsAcceptance, .removalLosesData, .unhealthyCluster, .notLearner, .learnerNotReady,
+            .unsupportedByLearner, .noLeader, .unavailable, .corrupt, .unimplemented:
+            .notExecuted
+        }
+    }
 
     /// The reason that a gRPC status code implies by itself.
     public init(code: Int) {
@@ -82,8 +114,9 @@ public enum FailureReason: Sendable {
             case 10: .aborted
             case 11: .outOfRange
             case 12: .unimplemented
-            case 13, 15: .internalError
+            case 13: .internalError
             case 14: .outcomeUnknown
+            case 15: .corrupt
             case 16: .unauthenticated
             default: .unknown
             }
@@ -100,15 +133,19 @@ public enum FailureReason: Sendable {
         case .notFound, .leaseNotFound: 5
         case .alreadyExists: 6
         case .permissionDenied: 7
-        case .exhausted, .throttled, .noSpace, .messageTooLarge: 8
+        case .exhausted, .throttled, .noSpace, .messageTooLarge, .responseTooLarge: 8
         case .failedPrecondition, .leaseExists, .authenticationDisabled, .importInProgress,
-            .needsAcceptance, .removalLosesData, .notLearner, .learnerNotReady:
+            .needsAcceptance, .removalLosesData, .notLearner, .learnerNotReady,
+            .unsupportedByLearner:
             9
         case .aborted: 10
         case .outOfRange, .compacted: 11
         case .unimplemented: 12
         case .internalError: 13
-        case .unavailable, .outcomeUnknown, .noLeader, .unhealthyCluster, .promotionIncomplete: 14
+        case .unavailable, .outcomeUnknown, .noLeader, .unhealthyCluster, .promotionIncomplete,
+            .proposalTimedOut, .responseLost, .permissionsChanged:
+            14
+        case .corrupt: 15
         case .unauthenticated: 16
         }
     }

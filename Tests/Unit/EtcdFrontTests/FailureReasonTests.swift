@@ -9,42 +9,56 @@ import Testing
 
 @testable import MartletEtcdFront
 
+/// A message that is reworded without its row in `EtcdStatus` would lose its reason.
 @Suite struct FailureReasonTests {
     private typealias Errors = ErrorMapping
 
-    /// Otherwise a feature would behave differently on a node without a replica, or in the CLI.
-    @Test func aStatusHasTheSameReasonAfterItHasCrossedTheNetwork() {
-        let ofKeyspaces: [KeyspaceError] = [
-            .tooManyOperations, .requestTooLarge, .compacted, .futureRevision, .leaseNotFound,
-            .leaseExists, .noSpace, .readOnly, .importing(.inProgress), .importing(.notEmpty),
-            .importing(.superseded), .access(.notLoggedIn), .access(.loginEnded),
-            .access(.permissionDenied),
+    @Test func aKeyspacesErrorsHaveTheirReasons() {
+        let cases: [(KeyspaceError, FailureReason)] = [
+            (.tooManyOperations, .tooManyOperations), (.requestTooLarge, .requestTooLarge),
+            (.compacted, .compacted), (.futureRevision, .outOfRange),
+            (.leaseNotFound, .leaseNotFound), (.leaseExists, .leaseExists), (.noSpace, .noSpace),
+            (.corrupt, .corrupt), (.readOnly, .failedPrecondition),
+            (.importing(.inProgress), .importInProgress), (.importing(.notEmpty), .alreadyExists),
+            (.importing(.superseded), .aborted), (.access(.notLoggedIn), .loginRequired),
+            (.access(.loginEnded), .unauthenticated),
+            (.access(.permissionDenied), .permissionDenied),
+            (.value(.tooLarge(bytesMax: 1)), .responseTooLarge),
+            (.responseLost(revision: 1, .tooLarge(bytesMax: 1)), .responseLost),
         ]
-        let ofGroups: [Refusal] = [
-            .noLeader, .groupDamaged, .timedOut, .tooManyRequests, .storageFull, .memoryFull,
-            .learnerNotReady,
-        ]
-        var statuses: [GRPCStatus] = [
-            Errors.authenticationOff, Errors.authenticationFailed, Errors.throttled,
-            Errors.unhealthy, Errors.votesMissing(in: 2), Errors.securityChanged, Errors.catchingUp,
-            Errors.notCaughtUp, Errors.issuerUnavailable, Errors.keyspaceMoved, Errors.replicaLost,
-            Errors.noReplicaAvailable, Errors.removalLoses(["a"]),
-            Errors.removalRefused(of: NodeID(1), []),
-            Errors.status(of: MetadataRefusal.notLearner(NodeID(1))),
-            .tooLarge(2, limit: 1), .inflated(beyond: 1),
-            GRPCStatus(.tooLarge(length: 2, limit: 1)),
-        ]
-        statuses += ofKeyspaces.map(Errors.status(of:))
-        statuses += ofGroups.map(Errors.status(of:))
-        for status in statuses {
-            let received = GRPCStatus(status.code, received: status.message)
-            #expect(received.reason == status.reason, "\(status.message)")
-            #expect(received.isEtcdError == status.isEtcdError, "\(status.message)")
-        }
+        for (error, reason) in cases { #expect(Errors.status(of: error).reason == reason) }
     }
 
-    @Test func aQuotedNameDoesNotChangeTheReason() {
-        let status = Errors.unknown(keyspace: "etcdserver: too many requests")
-        #expect(GRPCStatus(status.code, received: status.message).reason == .notFound)
+    @Test func aGroupsRefusalsHaveTheirReasons() {
+        let cases: [(Refusal, FailureReason)] = [
+            (.noLeader, .noLeader), (.groupDamaged, .unavailable), (.timedOut, .proposalTimedOut),
+            (.tooManyRequests, .throttled), (.storageFull, .noSpace), (.memoryFull, .noSpace),
+            (.learnerNotReady, .learnerNotReady),
+        ]
+        for (refusal, reason) in cases { #expect(Errors.status(of: refusal).reason == reason) }
+        #expect(EtcdStatus(Errors.status(of: Refusal.memoryFull)).shortage == .memory)
+    }
+
+    @Test func theFrontsOwnErrorsHaveTheirReasons() {
+        let cases: [(GRPCStatus, FailureReason)] = [
+            (Errors.authenticationOff, .authenticationDisabled),
+            (Errors.authenticationFailed, .authenticationFailed), (Errors.throttled, .throttled),
+            (Errors.rightsChanged, .permissionsChanged), (Errors.learner, .unsupportedByLearner),
+            (Errors.unhealthy, .unhealthyCluster),
+            (Errors.votesMissing(in: 2), .promotionIncomplete),
+            (Errors.securityChanged, .unavailable), (Errors.notCaughtUp, .unavailable),
+            (Errors.issuerUnavailable, .unavailable), (Errors.noReplicaAvailable, .unavailable),
+            (Errors.unreadableValue, .unavailable), (Errors.catchingUp, .outcomeUnknown),
+            (Errors.keyspaceMoved, .outcomeUnknown), (Errors.replicaLost, .outcomeUnknown),
+            (Errors.removalLoses(["a"]), .removalLosesData),
+            (Errors.removalRefused(of: NodeID(1), []), .needsAcceptance),
+            (Errors.status(of: MetadataRefusal.notLearner(NodeID(1))), .notLearner),
+            (Errors.responseTooLarge(2, limit: 1), .messageTooLarge),
+            (.tooLarge(2, limit: 1), .responseTooLarge), (.inflated(beyond: 1), .messageTooLarge),
+            (GRPCStatus(.tooLarge(length: 2, limit: 1)), .messageTooLarge),
+            (.ofRecipe(Errors.permissionDenied), .permissionDenied),
+            (Errors.unknown(keyspace: "etcdserver: too many requests"), .notFound),
+        ]
+        for (status, reason) in cases { #expect(status.reason == reason, "\(status.message)") }
     }
 }

@@ -21,10 +21,11 @@ extension Connection {
             return await ConnectionDiagnosis(connection: self).explain(failures)
         case .interrupted: return connectionLost
         case .loginFailed: return loginFailed
-        case .rejected(let text) where text.hasPrefix("NOAUTH"): return loginRequired
+        case .rejected(let text) where RedisErrorCode(of: text) == .loginRequired:
+            return loginRequired
         case .rejected(let text):
             return CommandFailure(
-                text.hasPrefix("NOPERM") ? .denied : .failure,
+                RedisErrorCode(of: text) == .permissionDenied ? .denied : .failure,
                 failure: "the \(error.role) rejected \(error.request)",
                 cause: text,
                 fix: fix

@@ -60,8 +60,8 @@ package struct EtcdTarget {
             return connection.loginFailed
         }
         if error.reason == .throttled { return connection.throttled(message) }
-        if let (tenant, local) = keyspace.flatMap(TenantName.split),
-            message.hasPrefix("martlet: invalid keyspace name")
+        let isOwn = status.origin == .martlet
+        if isOwn, error.reason == .invalid, let (tenant, local) = keyspace.flatMap(TenantName.split)
         {
             return CommandFailure(
                 failure: "cannot select keyspace '\(tenant)/\(local)'",
@@ -69,7 +69,6 @@ package struct EtcdTarget {
                 fix: "log in as \(tenant)/USER, and use --keyspace \(local)"
             )
         }
-        let isOwn = message.hasPrefix("martlet: ")
         guard !error.isDenial || isOwn else {
             return connection.denied(
                 message,
@@ -84,46 +83,38 @@ package struct EtcdTarget {
                 fix: "upgrade the nodes; to see their versions: \(connection.statusCommand)"
             )
         }
-        // Martlet's own messages may end with advice.
-        let parts =
-            isOwn ? message.split(separator: "; ", maxSplits: 1).map(String.init) : [message]
-        let isTimeout = message.hasPrefix("etcdserver: request timed out")
+        let isTimeout = status.reason == .proposalTimedOut
+        let verdict = status.reason.outcome == .executed ? "applied" : "rejected"
         return CommandFailure(
             error.isDenial ? .denied : isTimeout ? .timedOut : .failure,
-            failure: parts[0],
+            failure: status.parts.failure,
             cause: isTimeout
                 ? "the cluster did not answer in time, so a write may still take effect"
-                : "the server rejected the request (gRPC status \(status.code))",
-            fix: parts.count == 2 ? parts[1] : advice(status)
+                : "the server \(verdict) the request (gRPC status \(status.code))",
+            fix: status.parts.fix ?? advice(status)
         )
     }
 
     private func advice(_ status: EtcdStatus) -> String {
-        let message = status.message
-        return if ClientError.refused(status).isDenial {
+        let compaction =
+            "delete keys, then run 'martlet keyspace compact \(keyspace ?? KeyspaceName.ofDefault)'"
+        return switch status.reason {
+        case _ where ClientError.refused(status).isDenial:
             "use another --user, or ask a cluster admin"
-        } else if message.hasPrefix("martlet: "), message.contains("keyspace") {
-            "martlet keyspace list\(connection.settings.flags)"
-        } else if message.hasSuffix(EtcdStatus.memoryFullDetail) {
-            "delete keys, then run 'martlet keyspace compact \(keyspace ?? KeyspaceName.ofDefault)'; "
-                + "or add memory to the node that 'martlet doctor' names"
-        } else if message.hasSuffix(EtcdStatus.diskFullDetail) {
+        case .noSpace where status.shortage == .memory:
+            "\(compaction); or add memory to the node that 'martlet doctor' names"
+        case .noSpace where status.shortage == .disk:
             "free space on the node that 'martlet doctor' names; see docs/operations/disk-full.md"
-        } else if status.reason == .noSpace {
-            "delete keys, then run 'martlet keyspace compact \(keyspace ?? KeyspaceName.ofDefault)' and "
-                + "'martlet alarm clear'; a tenant also has a storage quota: martlet quota list"
-        } else if message.hasSuffix("create the watch again") {
+        case .noSpace:
+            "\(compaction) and 'martlet alarm clear'; a tenant also has a storage quota: martlet quota list"
+        case .permissionsChanged:
             "run the command again, which shows the reason if it is now denied"
-        } else if status.reason == .leaseNotFound {
-            "list the leases: martlet lease list"
-        } else if message.contains("received message larger than max")
-            || status.reason == .requestTooLarge
-        {
+        case .leaseNotFound: "list the leases: martlet lease list"
+        case .messageTooLarge, .requestTooLarge:
             "send less, or raise --max-request-bytes on every node"
-        } else if Self.permanentCodes.contains(status.code) {
+        case _ where Self.permanentCodes.contains(status.code):
             "correct the request; retrying it will not help"
-        } else {
-            connection.statusCommand
+        default: connection.statusCommand
         }
     }
 

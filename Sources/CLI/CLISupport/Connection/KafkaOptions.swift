@@ -131,7 +131,7 @@ package struct KafkaOptions: ParsableArguments {
     ) -> String {
         switch code {
         case .topicAlreadyExists: "martlet topic list"
-        case .policyViolation where message.contains("quota"): "martlet quota list"
+        case .policyViolation: "correct the request; if it exceeds a quota: martlet quota list"
         case .invalidConfig:
             similarSetting(in: message).map { "\($0)=VALUE" } ?? "correct the value"
         case .nonEmptyGroup, .unknownMemberID: "stop its members first: martlet group describe NAME"

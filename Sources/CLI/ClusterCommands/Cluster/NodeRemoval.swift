@@ -64,22 +64,19 @@ struct NodeRemoval {
     }
 
     private func explained(_ error: ClientError) -> any Error {
-        guard let message = error.status?.message else { return error }
+        guard let status = error.status else { return error }
         if error.reason == .unhealthyCluster {
             return fail(
                 "was not removed",
-                cause: "the other running members would have no quorum (\(message))",
+                cause: "the other running members would have no quorum (\(status.message))",
                 fix: "start or remove the members that are down first: martlet cluster status"
             )
         }
-        let parts = message.split(separator: "; ", maxSplits: 1).map(String.init)
-        guard [.needsAcceptance, .removalLosesData].contains(error.reason), parts.count == 2
+        guard [.needsAcceptance, .removalLosesData].contains(error.reason),
+            let fix = status.parts.fix
         else { return error }
-        return fail(
-            "was not removed",
-            cause: String(parts[0].trimmingPrefix("martlet: ")),
-            fix: parts[1]
-        )
+        let cause = status.parts.failure.trimmingPrefix(EtcdStatus.Origin.martlet.rawValue)
+        return fail("was not removed", cause: String(cause), fix: fix)
     }
 
     private func follow(_ client: EtcdClient, among members: [Member]) async throws {

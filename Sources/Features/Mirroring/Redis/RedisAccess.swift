@@ -86,7 +86,8 @@ extension LossPlan {
             addExposure(of: [RedisMirror.subject])
         }
         switch try await RedisConnection(source).replies(to: [["ACL", "USERS"]])[0] {
-        case .error(let text) where text.hasPrefix("NOPERM"): add(.users, unknownBecause: text)
+        case .error(let text) where RedisErrorCode(of: text) == .permissionDenied:
+            add(.users, unknownBecause: text)
         case let reply:
             let names: [String] = reply.elements.compactMap { $0.bytes?.text }
                 .filter { $0 != "default" && $0 != source.access().user?.name }

@@ -51,9 +51,8 @@ public struct RedisError: Error, CustomStringConvertible {
         case .unreachable, .interrupted: true
         case .loginFailed: false
         case .rejected(let text):
-            ["CLUSTERDOWN", "LOADING", "NOMASTERLINK", "BUSY ", "TRYAGAIN"].contains(
-                where: text.hasPrefix
-            )
+            [.clusterDown, .loading, .noMasterLink, .busy, .tryAgain]
+                .contains(RedisErrorCode(of: text))
         }
     }
 
@@ -84,7 +83,8 @@ final class RedisConnection {
         (channel, inbox) = try await Self.open(port, access)
         role = port.role
         silenceMax = .seconds(max(access.timeoutSeconds, Self.silenceSecondsMin))
-        if case .error(let text) = try await reply(), text.hasPrefix("DENIED") {
+        if case .error(let text) = try await reply(), RedisErrorCode(of: text) == .connectionDenied
+        {
             throw RedisError(role: role, reason: .rejected(text), request: "the connection")
         }
         guard

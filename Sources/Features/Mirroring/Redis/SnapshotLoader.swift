@@ -99,7 +99,7 @@ struct SnapshotLoader {
         batch = CommandBatch()
         guard !commands.isEmpty else { return }
         for (reply, command) in zip(try await execute(database, commands), commands) {
-            if case .error(let text) = reply, text.hasPrefix("BUSYKEY") {
+            if case .error(let text) = reply, RedisErrorCode(of: text) == .keyExists {
                 keptCount += 1
             } else if try connection.checked([reply], to: [command]) == [.integer(0)],
                 command[0] == "PEXPIRE"

@@ -260,7 +260,7 @@ extension CommandError {
         .compacted, .outOfRange, .invalid, .requestTooLarge, .messageTooLarge, .tooManyOperations,
         .notFound, .leaseNotFound, .leaseExists, .unauthenticated, .loginRequired,
         .authenticationDisabled, .permissionDenied, .throttled, .noSpace, .exhausted,
-        .failedPrecondition,
+        .failedPrecondition, .responseTooLarge, .unsupportedByLearner,
     ]
 
     /// The reply to a command that was rejected; nil if the error is transient or its outcome unknown.

@@ -35,7 +35,7 @@ struct RevertCheck: Sendable {
             let size = "martlet: nothing was reverted: the keys need \(plan.cost) bytes"
             guard plan.cost <= bytesMax else {
                 let text = "\(size), and one revert may write \(bytesMax); choose a narrower prefix"
-                return .failure(GRPCStatus(.invalidArgument, text, reason: .requestTooLarge))
+                return .failure(GRPCStatus(.invalidArgument, text))
             }
             // Unlike a put, it raises no alarm, which would stop all other writes.
             let room = quotaBytes.map { max(0, $0 - keyspace.byteCount) } ?? .max
@@ -43,7 +43,7 @@ struct RevertCheck: Sendable {
                 let text =
                     "\(size), and the quota has room for \(room); compact to revision "
                     + "\(request.toRevision), or raise --quota-backend-bytes"
-                return .failure(GRPCStatus(.resourceExhausted, text, reason: .noSpace))
+                return .failure(GRPCStatus(.resourceExhausted, text))
             }
             return .success(plan)
         }

@@ -1,6 +1,5 @@
 internal import MartletAccess
 internal import MartletController
-internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 
 // Errors of a cluster that requires authentication, and of quotas.
@@ -17,8 +16,7 @@ extension ErrorMapping {
     /// The session and the executing half disagree on the requirement; clients retry on `Unavailable`.
     static let securityChanged = GRPCStatus(
         .unavailable,
-        "martlet: the cluster's authentication requirement has just changed; retry the request",
-        reason: .unavailable
+        "martlet: the cluster's authentication requirement has just changed; retry the request"
     )
 
     /// Unlike `noLeader`, it does not promise that the call had no effect.
@@ -31,14 +29,12 @@ extension ErrorMapping {
     /// The request had no effect.
     static let notCaughtUp = GRPCStatus(
         .unavailable,
-        "martlet: the node has not caught up with the cluster; retry, or use another node",
-        reason: .unavailable
+        "martlet: the node has not caught up with the cluster; retry, or use another node"
     )
 
     static let issuerUnavailable = GRPCStatus(
         .unavailable,
-        "martlet: cannot get the keys of the token's issuer; retry the request",
-        reason: .unavailable
+        "martlet: cannot get the keys of the token's issuer; retry the request"
     )
 
     /// A quota is used up or the shard is overloaded; the gateway maps the code to HTTP 429.

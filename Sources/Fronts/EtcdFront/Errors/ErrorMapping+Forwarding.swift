@@ -1,4 +1,3 @@
-internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 
 // These are all `Unavailable`, on which etcd's clients resume their watches and lease renewals.
@@ -16,7 +15,6 @@ extension ErrorMapping {
 
     static let noReplicaAvailable = GRPCStatus(
         .unavailable,
-        "martlet: no node with a replica of the keyspace is available; see martlet cluster health",
-        reason: .unavailable
+        "martlet: no node with a replica of the keyspace is available; see martlet cluster health"
     )
 }

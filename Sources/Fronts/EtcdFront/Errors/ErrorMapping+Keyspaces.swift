@@ -1,4 +1,3 @@
-internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 internal import MartletKeyspace
 
@@ -9,8 +8,7 @@ extension ErrorMapping {
             GRPCStatus(
                 .failedPrecondition,
                 "martlet: an import into this keyspace has not finished; wait for it, run it again, "
-                    + "or discard it with martlet keyspace abort-import NAME",
-                reason: .importInProgress
+                    + "or discard it with martlet keyspace abort-import NAME"
             )
         case .notEmpty:
             GRPCStatus(

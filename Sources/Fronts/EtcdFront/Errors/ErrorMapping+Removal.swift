@@ -1,4 +1,3 @@
-internal import MartletEtcdWire
 internal import MartletHTTP2Wire
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -10,8 +9,7 @@ extension ErrorMapping {
         GRPCStatus(
             .failedPrecondition,
             "martlet: removing the member would lose partitions that have no live majority: \(groups.abridged(to: Limits.lostGroupsNamedMax)); "
-                + "start the nodes that are down, or accept the loss with martlet cluster remove NAME --accept offline-partitions",
-            reason: .removalLosesData
+                + "start the nodes that are down, or accept the loss with martlet cluster remove NAME --accept offline-partitions"
         )
     }
 
@@ -23,8 +21,7 @@ extension ErrorMapping {
             "martlet: refusing to remove the member: "
                 + risks.map(\.finding).joined(separator: ", and ") + "; "
                 + Set(risks.map(\.fix)).sorted().joined(separator: "; ")
-                + "; or accept that: martlet cluster remove \(member.hex)\(flags)",
-            reason: .needsAcceptance
+                + "; or accept that: martlet cluster remove \(member.hex)\(flags)"
         )
     }
 

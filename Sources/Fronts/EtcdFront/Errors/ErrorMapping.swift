@@ -13,24 +13,16 @@ enum ErrorMapping {
         case .keyNotFound: invalid("key not found")
         case .valueProvided: invalid("value is provided")
         case .leaseProvided: invalid("lease is provided")
-        case .tooManyOperations:
-            invalid("too many operations in txn request", reason: .tooManyOperations)
+        case .tooManyOperations: invalid("too many operations in txn request")
         case .duplicateKey: invalid("duplicate key given in txn request")
         case .invalidSortOption: invalid("invalid sort option")
-        case .requestTooLarge: invalid("request is too large", reason: .requestTooLarge)
-        case .compacted:
-            outOfRange("mvcc: required revision has been compacted", reason: .compacted)
+        case .requestTooLarge: invalid("request is too large")
+        case .compacted: outOfRange("mvcc: required revision has been compacted")
         case .futureRevision:
             outOfRange("mvcc: required revision is a future revision")
         case .leaseTTLTooLarge: outOfRange("too large lease TTL")
-        case .leaseNotFound:
-            GRPCStatus(.notFound, etcd: "requested lease not found", reason: .leaseNotFound)
-        case .leaseExists:
-            GRPCStatus(
-                .failedPrecondition,
-                etcd: "lease already exists",
-                reason: .leaseExists
-            )
+        case .leaseNotFound: GRPCStatus(.notFound, etcd: "requested lease not found")
+        case .leaseExists: failed("lease already exists")
         case .noSpace: noSpace
         case .corrupt: corrupt
         case .readOnly:
@@ -49,8 +41,7 @@ enum ErrorMapping {
             GRPCStatus(
                 .resourceExhausted,
                 "trying to send message larger than max (over \(bytesMax) bytes from disk); "
-                    + "read it in parts with a limit, or by RangeStream",
-                reason: .messageTooLarge
+                    + "read it in parts with a limit, or by RangeStream"
             )
         }
     }
@@ -74,8 +65,7 @@ enum ErrorMapping {
         GRPCStatus(
             .resourceExhausted,
             "martlet: the request was not executed, because it would return \(byteCount) bytes "
-                + "and the limit is \(limit); use smaller ranges, or leave out prev_kv",
-            reason: .messageTooLarge
+                + "and the limit is \(limit); use smaller ranges, or leave out prev_kv"
         )
     }
 
@@ -91,13 +81,12 @@ enum ErrorMapping {
     static let unreadableValue = GRPCStatus(
         .unavailable,
         "martlet: this member cannot read a value from its disk; retry the request or use another "
-            + "member, and run 'martlet doctor' (docs/operations/damaged-data.md)",
-        reason: .unavailable
+            + "member, and run 'martlet doctor' (docs/operations/damaged-data.md)"
     )
 
     static func status(of refusal: AccessRefusal) -> GRPCStatus {
         switch refusal {
-        case .notLoggedIn, .userNameEmpty: invalid("user name is empty", reason: .loginRequired)
+        case .notLoggedIn, .userNameEmpty: invalid("user name is empty")
         case .loginEnded: GRPCStatus(.unauthenticated, etcd: "invalid auth token")
         case .permissionDenied: GRPCStatus(.permissionDenied, etcd: "permission denied")
         case .rootUserMissing: failed("root user does not exist")
@@ -126,15 +115,9 @@ enum ErrorMapping {
         etcd: "the user's permissions changed; create the watch again"
     )
 
-    static let authenticationOff = failed(
-        "authentication is not enabled",
-        reason: .authenticationDisabled
-    )
+    static let authenticationOff = failed("authentication is not enabled")
 
-    static let authenticationFailed = invalid(
-        "authentication failed, invalid user ID or password",
-        reason: .authenticationFailed
-    )
+    static let authenticationFailed = invalid("authentication failed, invalid user ID or password")
 
     static func status(of refusal: Refusal) -> GRPCStatus {
         switch refusal {
@@ -142,11 +125,11 @@ enum ErrorMapping {
         case .groupDamaged: damaged
         case .timedOut: GRPCStatus(.unavailable, etcd: "request timed out")
         case .tooManyRequests: tooManyRequests
-        case .storageFull: noSpace.with(detail: EtcdStatus.diskFullDetail)
-        case .memoryFull: noSpace.with(detail: EtcdStatus.memoryFullDetail)
+        case .storageFull: noSpace.with(detail: EtcdStatus.Shortage.disk.rawValue)
+        case .memoryFull: noSpace.with(detail: EtcdStatus.Shortage.memory.rawValue)
         case .malformedCommand, .unknownProducer:
             GRPCStatus(.internalError, etcd: "cannot decode the command")
-        case .commandTooLarge: invalid("request is too large", reason: .requestTooLarge)
+        case .commandTooLarge: invalid("request is too large")
         case .unknownGroup: keyspaceGone
         case .notLeader: GRPCStatus(.failedPrecondition, etcd: "not leader")
         case .notVoter:
@@ -162,10 +145,7 @@ enum ErrorMapping {
                 "martlet: some nodes run a version that does not support this; upgrade all nodes, and run 'martlet cluster upgrade finalize'"
             )
         case .learnerNotReady:
-            failed(
-                "can only promote a learner member which is in sync with leader",
-                reason: .learnerNotReady
-            )
+            failed("can only promote a learner member which is in sync with leader")
         }
     }
 
@@ -174,7 +154,7 @@ enum ErrorMapping {
         case .memberNotFound: GRPCStatus(.notFound, etcd: "member not found")
         case .memberExists: failed("member ID already exist")
         case .peerURLTaken: failed("Peer URLs already exists")
-        case .notLearner: failed("can only promote a learner member", reason: .notLearner)
+        case .notLearner: failed("can only promote a learner member")
         case .tooManyLearners: failed("too many learner members in cluster")
         case .lastVoter: notEnoughStarted
         case .removalLosesData(let groups): removalLoses(groups)
@@ -218,11 +198,7 @@ enum ErrorMapping {
         etcd: "re-configuration failed due to not enough started members"
     )
 
-    static let unhealthy = GRPCStatus(
-        .unavailable,
-        etcd: "unhealthy cluster",
-        reason: .unhealthyCluster
-    )
+    static let unhealthy = GRPCStatus(.unavailable, etcd: "unhealthy cluster")
 
     /// Ours alone: etcd has one group, which changes with the members.
     ///
@@ -231,22 +207,20 @@ enum ErrorMapping {
         GRPCStatus(
             .unavailable,
             etcd: "the member is promoted, but its vote does not count in \(groups) "
-                + "group\(groups == 1 ? "" : "s") yet: stop no other node, promote it again to wait on",
-            reason: .promotionIncomplete
+                + "group\(groups == 1 ? "" : "s") yet: stop no other node, promote it again to wait on"
         )
     }
 
     static let learner = failed("rpc not supported for learner")
 
-    static let noLeader = GRPCStatus(.unavailable, etcd: "no leader", reason: .noLeader)
+    static let noLeader = GRPCStatus(.unavailable, etcd: "no leader")
 
     /// Ours alone; unavailable, as the keyspace comes back when nodes without damage do.
     static let damaged = GRPCStatus(
         .unavailable,
         etcd: "the keyspace is halted: this node's replica is damaged, and there is no "
             + "leader to repair it; start the nodes with intact replicas, or restore a snapshot "
-            + "(docs/operations/damaged-data.md)",
-        reason: .unavailable
+            + "(docs/operations/damaged-data.md)"
     )
 
     /// Nobody joins a keyspace without a leader, and a member votes in all of them.
@@ -267,8 +241,7 @@ enum ErrorMapping {
 
     private static let noSpace = GRPCStatus(
         .resourceExhausted,
-        etcd: "mvcc: database space exceeded",
-        reason: .noSpace
+        etcd: "mvcc: database space exceeded"
     )
 
     private static let corrupt = GRPCStatus(.dataLoss, etcd: "corrupt cluster")
@@ -309,21 +282,17 @@ enum ErrorMapping {
     static let stopped = GRPCStatus(.unavailable, etcd: "server stopped")
 
     /// Unknown, not ResourceExhausted: etcd's table maps it to an error without a code of its own.
-    static let tooManyRequests = GRPCStatus(
-        .unknown,
-        etcd: "too many requests",
-        reason: .throttled
-    )
+    static let tooManyRequests = GRPCStatus(.unknown, etcd: "too many requests")
 
-    private static func invalid(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
-        GRPCStatus(.invalidArgument, etcd: text, reason: reason)
+    private static func invalid(_ text: String) -> GRPCStatus {
+        GRPCStatus(.invalidArgument, etcd: text)
     }
 
-    private static func failed(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
-        GRPCStatus(.failedPrecondition, etcd: text, reason: reason)
+    private static func failed(_ text: String) -> GRPCStatus {
+        GRPCStatus(.failedPrecondition, etcd: text)
     }
 
-    private static func outOfRange(_ text: String, reason: FailureReason? = nil) -> GRPCStatus {
-        GRPCStatus(.outOfRange, etcd: text, reason: reason)
+    private static func outOfRange(_ text: String) -> GRPCStatus {
+        GRPCStatus(.outOfRange, etcd: text)
     }
 }

@@ -4,42 +4,29 @@ internal import MartletHTTP2Wire
 
 /// How a call ended, as its trailers say it.
 struct GRPCStatus: Error, Sendable, Equatable {
-    private static let etcdPrefix = "etcdserver: "
-
     private(set) var code: GRPCStatusCode
 
-    /// What a direct caller acts on; `EtcdStatus` must derive the same from the code and message.
-    let reason: FailureReason
+    /// Its start gives the reason, here and on other nodes: see `EtcdStatus`.
     let message: String
 
     /// The cause, where etcd's clients recognize the error by the exact text of `message`.
     private(set) var detail: String?
 
-    /// Whether this is one of etcd's own errors, rather than gRPC's or Martlet's.
-    private(set) var isEtcdError = false
-
-    init(_ code: GRPCStatusCode, _ message: String = "", reason: FailureReason? = nil) {
+    init(_ code: GRPCStatusCode, _ message: String = "") {
         self.code = code
-        self.reason = reason ?? FailureReason(code: Int(code.rawValue))
         self.message = message
     }
 
-    init(_ code: GRPCStatusCode, etcd text: String, reason: FailureReason? = nil) {
-        self.init(code, Self.etcdPrefix + text, reason: reason)
-        isEtcdError = true
+    init(_ code: GRPCStatusCode, etcd text: String) {
+        self.init(code, EtcdStatus.Origin.etcd.rawValue + text)
     }
 
-    /// A status from another node, which sends no reason.
-    init(_ code: GRPCStatusCode, received message: String) {
-        let reason = EtcdStatus(code: Int(code.rawValue), message: message).reason
-        self.init(code, message, reason: reason)
-        isEtcdError = message.hasPrefix(Self.etcdPrefix)
-    }
+    init(_ error: GRPCFramingError) { self.init(error.status, error.message) }
 
-    init(_ error: GRPCFramingError) {
-        let reason: FailureReason? = if case .tooLarge = error { .messageTooLarge } else { nil }
-        self.init(error.status, error.message, reason: reason)
-    }
+    var reason: FailureReason { EtcdStatus(self).reason }
+
+    /// Whether this is one of etcd's own errors, rather than gRPC's or Martlet's.
+    var isEtcdError: Bool { code != .ok && EtcdStatus.Origin(of: message) == .etcd }
 
     func with(detail: String?) -> GRPCStatus {
         var status = self
@@ -61,7 +48,7 @@ struct GRPCStatus: Error, Sendable, Equatable {
 extension EtcdStatus {
     init(_ status: GRPCStatus) {
         let message = status.detail.map { "\(status.message): \($0)" } ?? status.message
-        self.init(status.reason, code: Int(status.code.rawValue), message: message)
+        self.init(code: Int(status.code.rawValue), message: message)
     }
 }
 
@@ -76,8 +63,7 @@ extension GRPCStatus {
         GRPCStatus(
             .resourceExhausted,
             "trying to send message larger than max (\(count) vs. \(limit)); "
-                + "read it in parts with a limit, or by RangeStream",
-            reason: .messageTooLarge
+                + "read it in parts with a limit, or by RangeStream"
         )
     }
 
@@ -105,8 +91,7 @@ extension GRPCStatus {
     static func inflated(beyond limit: Int) -> GRPCStatus {
         GRPCStatus(
             .resourceExhausted,
-            "grpc: received message after decompression larger than max \(limit)",
-            reason: .messageTooLarge
+            "grpc: received message after decompression larger than max \(limit)"
         )
     }
 

@@ -201,7 +201,7 @@ extension ForwardedResponse {
         case .reply: content = .output(.reply(try reader.slice(reader.remaining)))
         case .end:
             let code = GRPCStatusCode(rawValue: Int32(try reader.byte()))
-            let status = GRPCStatus(code, received: try reader.lengthPrefixed().text)
+            let status = GRPCStatus(code, try reader.lengthPrefixed().text)
             let detail = reader.isAtEnd ? nil : try reader.lengthPrefixed().text
             content = .output(.end(status.with(detail: detail)))
         case .tokenAccepted: content = .tokenAccepted

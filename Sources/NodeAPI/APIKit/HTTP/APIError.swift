@@ -100,22 +100,20 @@ extension APIError {
             self.init(error == .timedOut ? .timeout : .unavailable, "\(error)")
             return
         }
-        let message = String(
-            status.message.trimmingPrefix("etcdserver: ").trimmingPrefix("martlet: ")
-        )
+        let message = status.text
         switch status.reason {
         case .loginRequired, .unauthenticated: self.init(.forbidden, Self.loginNeeded)
         case .permissionDenied: self.init(.forbidden, message)
-        case .requestTooLarge, .messageTooLarge: self.init(.tooLarge, message)
+        case .requestTooLarge, .messageTooLarge, .responseTooLarge: self.init(.tooLarge, message)
         case .throttled: self.init(.throttled, message)
         case .compacted: self.init(.compacted, message)
         case .invalid, .tooManyOperations, .authenticationFailed, .outOfRange:
             self.init(.invalidRequest, message)
         case .timedOut: self.init(.timeout, message)
         case .notFound, .leaseNotFound: self.init(.notFound, message)
-        case .internalError: self.init(.internal, message)
+        case .internalError, .corrupt: self.init(.internal, message)
         case .cancelled, .unavailable, .outcomeUnknown, .noLeader, .unhealthyCluster,
-            .promotionIncomplete:
+            .promotionIncomplete, .proposalTimedOut, .responseLost, .permissionsChanged:
             self.init(.unavailable, message)
         default: self.init(.conflict, message)
         }

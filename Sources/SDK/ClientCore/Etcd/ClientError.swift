@@ -29,7 +29,7 @@ extension ClientError {
         self = .refused(EtcdStatus(reason, code: reason.code, message: message))
     }
 
-    /// A rejection that has arrived over the network, with its gRPC status code.
+    /// A rejection with this gRPC status code and message.
     public static func refused(code: Int, _ message: String) -> ClientError {
         .refused(EtcdStatus(code: code, message: message))
     }
@@ -83,6 +83,7 @@ extension Error {
 
     /// Whether a request has more bytes or operations than the server admits.
     public var isOversizedRequest: Bool {
-        [.requestTooLarge, .tooManyOperations, .messageTooLarge].contains(failureReason)
+        [.requestTooLarge, .tooManyOperations, .messageTooLarge, .responseTooLarge]
+            .contains(failureReason)
     }
 }

@@ -60,7 +60,7 @@ struct LeaseKeeper: Sendable {
             )
         } catch {
             let cause = (error as? MartletError)?.cause as? ClientError
-            guard cause?.isRejection(endingWith: "lease not found") == true else { throw error }
+            guard cause?.reason == .leaseNotFound else { throw error }
         }
     }
 

@@ -286,7 +286,7 @@ final class ConnectionPool: Sendable {
                 token = response.token
             } catch {
                 report(error, on: connection)
-                guard error.isRejection(endingWith: "authentication is not enabled") else {
+                guard error.reason == .authenticationDisabled else {
                     throw error
                 }
             }

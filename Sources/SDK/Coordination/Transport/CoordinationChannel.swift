@@ -105,7 +105,7 @@ final class CoordinationChannel: Sendable {
                 return Reply(response: response, sentAt: sentAt)
             } catch {
                 pool.report(error, on: route.connection)
-                if error.isNoLeader { gate.close() }
+                if error.reason == .noLeader { gate.close() }
                 guard error.isStaleCredential, mayLogInAgain, pool.discardCredential(of: route)
                 else { throw MartletError(etcd: error, isWrite: isWrite) }
                 mayLogInAgain = false

@@ -1,6 +1,7 @@
 internal import CoreMetrics
 internal import Logging
 internal import MartletClientCore
+internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 
 /// A watch that moves to another node when its own fails, freezes or loses its leader.
@@ -95,8 +96,7 @@ struct WatchFeed {
         if let error = error as? ClientError, let used {
             channel.pool.report(error, on: used.connection)
             // etcd 3.5 reports a watch with an expired token as a missing permission.
-            let isDenied = error.isRejection(endingWith: "permission denied")
-            if error.isStaleCredential || isDenied, mayLogInAgain,
+            if error.isStaleCredential || error.reason == .permissionDenied, mayLogInAgain,
                 channel.pool.discardCredential(of: used)
             {
                 mayLogInAgain = false

@@ -76,7 +76,7 @@ extension OperationOutcome {
         ("required revision has been compacted", .compacted),
         ("required revision is a future revision", .futureRevision),
         ("requested lease not found", .leaseNotFound), ("lease already exists", .leaseExists),
-        ("database space exceeded", .noSpace), (EtcdStatus.diskFullDetail, .noSpace),
+        ("database space exceeded", .noSpace), (EtcdStatus.Shortage.disk.rawValue, .noSpace),
         ("corrupt cluster", .corrupt),
         ("permission denied", .permissionDenied), ("user name is empty", .notLoggedIn),
         ("invalid auth token", .loginEnded),

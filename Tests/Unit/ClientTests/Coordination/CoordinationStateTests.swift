@@ -16,6 +16,8 @@ struct CoordinationStateTests {
             (.refused(code: 14, "etcdserver: no leader"), .unavailable, true, false),
             (.refused(code: 14, "etcdserver: leader changed"), .unavailable, true, true),
             (.refused(code: 14, "etcdserver: request timed out"), .unavailable, true, true),
+            (.refused(code: 14, "martlet: the node has not caught up"), .unavailable, true, false),
+            (.refused(code: 2, "raft proposal dropped"), .unavailable, true, true),
             (.refused(code: 2, "etcdserver: too many requests"), .resourceExhausted, true, false),
             (.refused(code: 8, "mvcc: database space exceeded"), .resourceExhausted, false, false),
             (.refused(code: 7, "etcdserver: permission denied"), .permissionDenied, false, false),
