@@ -70,11 +70,13 @@ public struct Compactor: Sendable {
             compaction.tombstonesEnd = min(compaction.tombstonesEnd, compaction.end)
             return false
         }
-        guard let header = batch.header, !header.attributes.isControl,
-            let records = Self.records(in: payload, of: header)
+        guard let header = batch.header, !header.attributes.isControl, let payload,
+            Self.scan(payload, of: header, { _, _ in })
         else { return true }
-        for (record, _) in records where record.offset < compaction.end {
-            guard let key = record.key, !isAborted(header, record.offset) else { continue }
+        _ = Self.scan(payload, of: header) { record, _ in
+            guard record.offset < compaction.end, let key = record.key,
+                !isAborted(header, record.offset)
+            else { return }
             latest.note(key, at: record.offset)
         }
         return true
@@ -86,14 +88,16 @@ public struct Compactor: Sendable {
         guard !header.attributes.isControl else {
             return stays(markerAt: batch.lastOffset) ? .whole : .nothing
         }
-        guard let payload, let records = Self.records(in: payload, of: header) else {
-            return .whole
+        guard let payload else { return .whole }
+        var selection = RecordSelection(of: payload)
+        let isValid = Self.scan(payload, of: header) {
+            selection.add($0, at: $1, isKept: stays($0, header))
         }
-        var kept = records.filter { stays($0.record, header) }
+        guard isValid else { return .whole }
         // An imported batch may have no record at its last offset, and the log must still reach its end.
-        if kept.isEmpty, batch.lastOffset.next >= compaction.end { kept = records.suffix(1) }
-        guard kept.count < records.count else { return .whole }
-        return Self.join(kept, in: payload).map { .part($0) } ?? .nothing
+        if batch.lastOffset.next >= compaction.end { selection.keepLastIfEmpty() }
+        guard selection.omitsRecords else { return .whole }
+        return selection.kept.map { .part($0) } ?? .nothing
     }
 
     /// Returns a batch's records from `start` on, and at least its last; nil if that removes none.
@@ -102,25 +106,15 @@ public struct Compactor: Sendable {
         from start: Offset,
         payload: ByteSlice?
     ) -> KeptRecords? {
-        guard let header = batch.header, !header.attributes.isControl, let payload,
-            let all = records(in: payload, of: header)
-        else { return nil }
-        let deletedCount = all.dropLast().count { $0.record.offset < start }
-        return deletedCount > 0 ? join(Array(all[deletedCount...]), in: payload) : nil
-    }
-
-    private static func join(
-        _ kept: [(record: Record, bytes: Range<Int>)],
-        in payload: ByteSlice
-    ) -> KeptRecords? {
-        guard let first = kept.first else { return nil }
-        var writer = ByteWriter(capacity: kept.reduce(0) { $0 + $1.bytes.count })
-        var latest = first.record.timestamp
-        for (record, bytes) in kept {
-            writer.slice(payload[bytes])
-            latest = max(latest, record.timestamp)
+        guard let header = batch.header, !header.attributes.isControl, let payload else {
+            return nil
         }
-        return KeptRecords(payload: writer.slice, count: Int32(kept.count), maxTimestamp: latest)
+        var selection = RecordSelection(of: payload)
+        let isValid = scan(payload, of: header) {
+            selection.add($0, at: $1, isKept: $0.offset >= start)
+        }
+        selection.keepLastIfEmpty()
+        return isValid && selection.omitsRecords ? selection.kept : nil
     }
 
     private func stays(_ record: Record, _ header: RecordBatchHeader) -> Bool {
@@ -161,23 +155,22 @@ public struct Compactor: Sendable {
         return low
     }
 
-    /// Returns each record with its byte range, or nil if any is malformed.
-    private static func records(
-        in payload: ByteSlice?,
-        of header: RecordBatchHeader
-    ) -> [(record: Record, bytes: Range<Int>)]? {
-        guard let payload else { return nil }
+    /// Visits each record with its byte range; false if one is malformed.
+    private static func scan(
+        _ payload: ByteSlice,
+        of header: RecordBatchHeader,
+        _ body: (Record, Range<Int>) -> Void
+    ) -> Bool {
         var reader = RecordReader(payload, of: header)
-        var records: [(record: Record, bytes: Range<Int>)] = []
         do throws(DecodeError) {
             var start = 0
             while let record = try reader.next() {
-                records.append((record, start..<reader.position))
+                body(record, start..<reader.position)
                 start = reader.position
             }
-            return records
+            return true
         } catch {
-            return nil
+            return false
         }
     }
 }
