@@ -58,6 +58,21 @@ struct FetchedRecordsTests {
         #expect(fetched.records.count == bytesMax && fetched.nextOffset == 1 + bytesMax)
     }
 
+    @Test func aBatchWithTooManyRecordsIsReadInParts() throws {
+        let answer = Self.answer(Self.log([Self.batch("a", "b", "c", "d")]))
+        let bytesMax = MemoryLayout<Record>.stride
+        for position: Int64 in [0, 2] {
+            let part = try FetchedRecords(
+                answer,
+                from: position,
+                codecs: .system,
+                bytesMax: bytesMax
+            )
+            #expect(part.records.map(\.offset.number) == [position, position + 1])
+            #expect(part.nextOffset == position + 2)
+        }
+    }
+
     @Test func whatWasAbortedIsLeftOutUpToItsMarker() throws {
         let marker = ControlRecord(verdict: .abort, coordinatorEpoch: 0)
             .batch(producerID: ProducerID(1), producerEpoch: ProducerEpoch(0), timestamp: 5)

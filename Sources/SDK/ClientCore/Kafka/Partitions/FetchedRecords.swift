@@ -80,10 +80,10 @@ struct FetchedRecords: Equatable {
     /// The offset at which the next fetch begins.
     private(set) var nextOffset: Int64
 
-    /// The decompressed size of the batches that `records` came from.
+    /// The memory of `records`, and of the decompressed batches that they came from.
     private(set) var byteCount = 0
 
-    /// It begins no further batch once it has `bytesMax` decompressed bytes.
+    /// It begins no further batch once it has `bytesMax` bytes, and ends within one that has too many records.
     init(
         _ answer: FetchResponse.Partition,
         from position: Int64,
@@ -93,15 +93,19 @@ struct FetchedRecords: Equatable {
         let fetched = try FetchedBatches(answer, from: position)
         nextOffset = fetched.nextOffset
         for batch in fetched.batches {
+            let start = max(position, batch.header.baseOffset.number)
             guard byteCount < bytesMax else {
-                nextOffset = max(position, batch.header.baseOffset.number)
+                nextOffset = start
                 return
             }
-            byteCount += try batch.decodeRecords(
-                at: position..<Int64.max,
-                into: &records,
-                codecs: codecs
-            )
+            let (stride, countBefore) = (MemoryLayout<Record>.stride, records.count)
+            let end = start + Int64((bytesMax - byteCount) / stride + 1)
+            byteCount += try batch.decodeRecords(at: start..<end, into: &records, codecs: codecs)
+            byteCount += (records.count - countBefore) * stride
+            guard end >= batch.nextOffset else {
+                nextOffset = end
+                return
+            }
         }
     }
 }
