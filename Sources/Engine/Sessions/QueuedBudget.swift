@@ -8,7 +8,7 @@ public final class QueuedBudget: Sendable {
     public final class Lease: Sendable {
         private let release: @Sendable () -> Void
 
-        fileprivate init(release: @escaping @Sendable () -> Void) { self.release = release }
+        init(release: @escaping @Sendable () -> Void) { self.release = release }
 
         deinit { release() }
     }
@@ -23,7 +23,6 @@ public final class QueuedBudget: Sendable {
         var tally: BudgetTally
         let limitMax: Int
         let charge: PoolCharge?
-        var isForLargeWork = false
         var waiting: [Request] = []
 
         mutating func add(_ amount: Int, for holder: BudgetHolder) {
@@ -33,19 +32,12 @@ public final class QueuedBudget: Sendable {
 
         /// Charges the request if there is room for it, and otherwise queues it.
         mutating func admit(_ request: Request) -> Bool {
-            guard hasRoom(for: request) else {
+            guard tally.available(to: request.holder) > 0 else {
                 waiting.append(request)
                 return false
             }
             add(request.amount, for: request.holder)
             return true
-        }
-
-        private func hasRoom(for request: Request) -> Bool {
-            guard isForLargeWork, let pool = charge?.pool else {
-                return tally.available(to: request.holder) > 0
-            }
-            return waiting.isEmpty && (tally.used == 0 || request.amount <= pool.freeBytes)
         }
     }
 
@@ -55,15 +47,6 @@ public final class QueuedBudget: Sendable {
     public init(limit: Int, in pool: MemoryPool? = nil) {
         let charge = pool.map { PoolCharge(to: $0) }
         state = Mutex(State(tally: BudgetTally(limit: limit), limitMax: limit, charge: charge))
-    }
-
-    /// A budget for work that may need much of a node's memory, whose only limit is the pool.
-    ///
-    /// Requests run in the order of their arrival, together while the pool has room for all that they ask for,
-    /// and otherwise alone. They therefore wait only for each other, and none may take a second lease.
-    public init(forLargeWorkIn pool: MemoryPool) {
-        let (tally, charge) = (BudgetTally(limit: .max), PoolCharge(to: pool))
-        state = Mutex(State(tally: tally, limitMax: .max, charge: charge, isForLargeWork: true))
     }
 
     public var waitingCount: Int { state.withLock { $0.waiting.count } }

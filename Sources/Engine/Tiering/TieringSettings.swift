@@ -33,7 +33,7 @@ public struct TieringSettings: Sendable {
     /// The unit of checksums, encryption, downloads and the cache.
     public var blockBytes = 2 << 20
 
-    /// The size of one object, and about what an upload holds in memory.
+    /// The size of one object.
     public var partBytes = 8 << 20
 
     /// The range to which a topic's `segment.bytes` is limited for remote segments.
@@ -58,6 +58,15 @@ public struct TieringSettings: Sendable {
     public var noteRepair: @Sendable () -> Void = {}
 
     public init(store: any RemoteStore) { self.store = store }
+
+    /// What one job holds: a part, its copy while it grows, and another that is being uploaded.
+    var uploadBytes: Int { TieringLimits.partsPerUpload * partBytes }
+
+    /// Shrinks the parts, down to one block, so that the jobs of a shard hold at most `byteCount` bytes.
+    public mutating func limitUploads(to byteCount: Int) {
+        let bytesMax = byteCount / (TieringLimits.jobsMax * TieringLimits.partsPerUpload)
+        partBytes = max(blockBytes, min(partBytes, bytesMax))
+    }
 }
 
 /// What a topic's settings ask of tiering.
@@ -95,6 +104,9 @@ public struct TieringPolicy: Sendable, Equatable {
 enum TieringLimits {
     /// Uploads, rewrites and sweeps that one shard runs at a time.
     static let jobsMax = 2
+
+    /// The copies of a part that a job may hold.
+    static let partsPerUpload = 3
 
     /// How long a job repeats one step, and the range within which its pauses double.
     static let retryNanoseconds: UInt64 = 300_000_000_000

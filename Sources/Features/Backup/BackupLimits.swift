@@ -12,8 +12,11 @@ public enum BackupLimits {
     /// The size of a stored object, which must be readable in one request.
     static let objectBytesMax = 256 << 20
 
-    /// Partitions that are copied at once, and uploads in progress.
+    /// Partitions that are copied at once, and uploads in progress, on a node with enough memory.
     public static let parallelTransfers = 4
+
+    /// What one transfer holds: a fetch, and a chunk that is joined, sealed and uploaded, or read ahead.
+    public static let transferBytes = Int(fetchBytes) + 4 * chunkBytes
 
     /// Chunks of one partition or keyspace that are downloaded before they are needed.
     static let readAhead = 2

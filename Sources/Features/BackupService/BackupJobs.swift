@@ -2,6 +2,7 @@ public import MartletBackup
 internal import MartletClientCore
 public import MartletController
 internal import MartletEnvironment
+public import MartletGroups
 internal import MartletModel
 public import MartletNodeClient
 public import MartletNodeRuntime
@@ -19,6 +20,9 @@ public actor BackupJobs {
     public struct Options: Sendable {
         let repository: BackupRepository
 
+        /// Where a job's transfers count while it runs.
+        let pool: MemoryPool
+
         /// Whether every node can be expected to reach the same store.
         let isShared: Bool
         let nodeName: String
@@ -34,6 +38,7 @@ public actor BackupJobs {
 
         public init(
             _ repository: BackupRepository,
+            pool: MemoryPool = MemoryPools().requests,
             isShared: Bool,
             nodeName: String,
             acceptsTokens: Bool,
@@ -41,6 +46,7 @@ public actor BackupJobs {
             wrapper: @escaping @Sendable () throws -> (any KeyWrapper)?
         ) {
             self.repository = repository
+            self.pool = pool
             self.isShared = isShared
             self.nodeName = nodeName
             self.acceptsTokens = acceptsTokens

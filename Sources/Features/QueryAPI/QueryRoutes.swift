@@ -1,7 +1,6 @@
 internal import HTTPTypes
 internal import Hummingbird
 public import MartletAPIKit
-internal import MartletController
 internal import MartletQuery
 public import MartletSchemaRegistry
 public import MartletSessions
@@ -21,14 +20,16 @@ public struct QueryRoutes: APIRoutes {
     private static let bodyBytesMax = 64 << 10
 
     private let slots: QuerySlots
-    private let memory: QueuedBudget
+    private let memory: LargeWorkQueue
+    private let limits: QueryLimits
     private let schemas: SchemaRegistry
 
     /// Creates the route; a `concurrency` of 0 rejects every query.
-    public init(_ schemas: SchemaRegistry, concurrency: Int, memory: QueuedBudget) {
+    public init(_ schemas: SchemaRegistry, concurrency: Int, memory: LargeWorkQueue) {
         slots = QuerySlots(count: concurrency)
         self.schemas = schemas
         self.memory = memory
+        limits = QueryLimits(totalBytesMax: memory.leaseBytesMax)
     }
 
     public func add(to table: inout RouteTable) {
@@ -50,7 +51,7 @@ public struct QueryRoutes: APIRoutes {
 
     /// Returns only once the query's thread has stopped, so that its slot and memory are not given away earlier.
     private func runInTime(_ body: Body, _ caller: Caller) async throws -> QueryResult {
-        let lease = await memory.lease(QueryLimits().memoryBytesMax, for: .soleTenant)
+        let lease = await memory.lease(limits.totalBytes)
         defer { withExtendedLifetime(lease) {} }
         return try await withThrowingTaskGroup(of: QueryResult.self) { tasks in
             tasks.addTask { try await run(body, caller) }
@@ -70,7 +71,7 @@ public struct QueryRoutes: APIRoutes {
 
     private func run(_ body: Body, _ caller: Caller) async throws -> QueryResult {
         var query = Query(body.sql, maxLateness: body.maxLatenessMs.map { .milliseconds($0) })
-        query.limits = QueryLimits()
+        query.limits = limits
         let start = ContinuousClock.now
         var result = QueryResult()
         let statistics = try await NodeQuerySource.with(caller, keyspace: body.keyspace, schemas) {

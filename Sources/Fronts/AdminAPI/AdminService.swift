@@ -27,7 +27,7 @@ public struct AdminService: HTTPService {
 
     private let options: Options
     private let authenticator: Authenticator
-    private let largeWork: QueuedBudget
+    private let largeWork: LargeWorkQueue
     private let backups: BackupJobs?
     private let schemas: SchemaRegistry?
     private let services: [any APIRoutes]
@@ -35,7 +35,7 @@ public struct AdminService: HTTPService {
     public init(
         _ authenticator: Authenticator,
         _ options: Options,
-        largeWork: QueuedBudget,
+        largeWork: LargeWorkQueue,
         backups: BackupJobs? = nil,
         schemas: SchemaRegistry? = nil,
         services: [any APIRoutes] = []

@@ -1,3 +1,5 @@
+internal import MartletGroups
+
 /// The defaults and allowed ranges of numeric settings.
 public enum SettingLimits {
     public static let txnOperationsDefault = 128
@@ -29,7 +31,7 @@ public enum SettingLimits {
     public static let quotaBytesDefault = 2 << 30
 
     /// A node needs about a quarter of the minimum when idle; the maximum is more than any machine has.
-    public static let memoryBytes = (128 << 20)...(1 << 50)
+    public static let memoryBytes = MemoryPools.totalBytesMin...(1 << 50)
 
     public static let valueCacheBytes = (1 << 10)...(1 << 50)
 

@@ -33,8 +33,11 @@ package struct QueryLimits: Sendable {
     /// The bytes that the query may receive.
     package var bytesReadMax = 256 << 20
 
-    /// What SQLite may allocate, and separately what the scans may hold of records and keys.
+    /// What each of four parts may hold: SQLite, the scans, a parsed JSON value, and schemas with the result.
     package var memoryBytesMax = 64 << 20
+
+    /// The most that all parts hold together.
+    package var totalBytes: Int { 4 * memoryBytesMax }
 
     /// The longest text, blob or row.
     package var valueBytesMax = 4 << 20
@@ -44,5 +47,7 @@ package struct QueryLimits: Sendable {
     /// The keys of one request for values, which bounds a response whatever the values' sizes.
     package var keysPerRequestMax = 32
 
-    package init() {}
+    package init(totalBytesMax: Int = .max) {
+        memoryBytesMax = min(memoryBytesMax, totalBytesMax / 4)
+    }
 }

@@ -104,6 +104,7 @@ public final class Node: Sendable {
                 tokens: startup.tokens,
                 tiering: try configuration.tieringSettings(
                     unlocked: startup.keys,
+                    shardCount: recovered.shards.count,
                     log: log
                 ),
                 backupOptions: try configuration.backupOptions(
@@ -132,7 +133,7 @@ public final class Node: Sendable {
                 xds: host.xds,
                 directory: configuration.makeDirectory(),
                 policies: host.policies,
-                receiveBuffers: configuration.connectionBudget(\.smallCacheBytes)
+                receiveBuffers: configuration.connectionBudget()
             )
             .open(startup.certificates.listeners)
             if let peer = configuration.peer { try await host.transport?.listen(on: peer) }

@@ -79,7 +79,7 @@ final class ShardHost: Sendable {
         (self.configuration, self.founders) = (configuration, founders)
         (storage, watermarks) = (recovered.shards.map(\.storage), recovered.watermarks)
         valueBlocks = BlockCache(bytesMax: configuration.memory.valueBlockBytes)
-        DecompressionGate.shared.charge(to: configuration.pools.requests)
+        DecompressionGate.shared.charge(to: configuration.pools)
         group = MultiThreadedEventLoopGroup(numberOfThreads: storage.count, metricsDelegate: watch)
         let shards = group.makeIterator().enumerated().map { ShardLoop(ShardID($0), on: $1) }
         (self.shards, exporter) = (shards, tracing?.exporter)
@@ -258,7 +258,7 @@ final class ShardHost: Sendable {
         let regulator = MemoryRegulator(configuration.pools, purgingOn: reportWorkers)
         regulator.addCache(bytesMax: valueBlocks.bytesMax, trim: valueBlocks.trim)
         regulator.addCache(
-            bytesMax: configuration.memory.parsedSchemaBytes,
+            bytesMax: configuration.memory.bufferBytes,
             trim: services.schemas.trimCache
         )
         // Volatile keys count, so that the other caches make room for them, but have a limit of their own.

@@ -1,6 +1,7 @@
 """All uses of memory together stay within --memory, and a node recovers from them by itself."""
 
 import itertools
+import os
 import socket
 import struct
 import time
@@ -25,11 +26,13 @@ from exhaust_ports import (
     settled,
     string,
 )
-from harness import consume, create_topic, rpc, wait_until
+from harness import consume, create_topic, produce, rpc, wait_until
 from harness.admin import APIError
 from harness.cache import make_volatile
+from harness.cgroups import memory_limit
 from harness.durable import api_of, cache_of, start_open
 from harness.raw_produce import produce_once
+from harness.tiering import TIERED
 from harness.values import compact, key, retry
 from test_key_memory import MIB, NO_SPACE, OPEN_API, fill, free, status_mib
 from test_repeated_writes import ask, request
@@ -37,7 +40,8 @@ from test_working_memory import KEYS, LARGE, expanding_batch, get, get_and_write
 
 MARGIN = 1.15
 FIND_COORDINATOR, DELETE_GROUPS = 10, 42
-NOT_COORDINATOR = 16
+NOT_COORDINATOR, MESSAGE_TOO_LARGE = 16, 10
+LZ4, ZSTD = 3, 4
 GROUP_BYTES = 30_000
 TOPICS = ["t", "u", "v"]
 REFUSALS = (grpc.RpcError, OSError, redis.RedisError, h2.exceptions.H2Error)
@@ -95,40 +99,143 @@ def test_volatile_keys_and_scripts_count_against_pools(make_cluster):
     wait_until(lambda: pool_mib(node, "caches") + pool_mib(node, "requests") < 1, "the memory's release")
 
 
+def produce_batch(cluster, batch, index=0):
+    with cluster.raw_kafka() as connection:
+        return ask(connection, "Produce", request("Produce", acks=-1, index=index, records=batch))["error"]
+
+
+def test_large_work_is_limited_by_the_smallest_node(make_cluster):
+    cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB")
+    create_topic(cluster, "t")
+    assert produce_batch(cluster, expanding_batch(LZ4, 16)) == 0
+    assert produce_batch(cluster, expanding_batch(LZ4, 17)) == MESSAGE_TOO_LARGE
+    for sql in distinct_blobs(12), "SELECT count(*) FROM t":
+        with pytest.raises(APIError, match="more than 8 MiB of memory"):
+            api_of(cluster).post("query", {"sql": sql})
+
+
+def distinct_blobs(megabytes):
+    numbers = f"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {10 * megabytes})"
+    return f"{numbers} SELECT count(*) FROM (SELECT DISTINCT randomblob(100000) FROM n)"
+
+
+def fill_keys(client, round_=0):
+    """Write small keys, which take the most memory for what they count, until one is rejected."""
+    for number in range(10_000):
+        names = [b"small/%d/%06d/%d" % (round_, number, n) for n in range(128)]
+        try:
+            client.kv.Txn(
+                rpc.TxnRequest(success=[rpc.RequestOp(request_put=rpc.PutRequest(key=n)) for n in names])
+            )
+        except grpc.RpcError as error:
+            if error.details() == NO_SPACE:
+                return 128 * number
+            raise
+    raise AssertionError("no write was rejected")
+
+
+def count_keys(client, serializable=False):
+    whole = rpc.RangeRequest(key=b"small/", range_end=b"small0", count_only=True, serializable=serializable)
+    return retry(lambda: client.kv.Range(whole), "a read").count
+
+
+def encrypt_and_back_up(cluster):
+    """Flags for encryption at rest, and for a store that the nodes share."""
+    key_file, store = cluster.folder / "wrapping.key", cluster.folder / "objects"
+    key_file.write_text(os.urandom(32).hex())
+    key_file.chmod(0o600)
+    store.mkdir()
+    return "--encryption-key-file", key_file, "--object-store", store
+
+
+@pytest.mark.long
+def test_a_batch_of_many_records_is_compacted_and_browsed(make_cluster):
+    cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB")
+    count, config = 1_000_000, {"max.message.bytes": str(8 * MIB), "cleanup.policy": "compact"}
+    create_topic(cluster, "t", config=config | {"max.compaction.lag.ms": "1000", "segment.ms": "1000"})
+    fill_keys(cluster.etcd())
+    assert produce_batch(cluster, expanding_batch(ZSTD, count, size=0)) == 0
+    for order in "oldest", "newest":
+        assert api_of(cluster).get("topics/t/messages", limit=2, order=order)["items"]
+    wait_until(
+        lambda: (
+            produce_batch(cluster, expanding_batch(ZSTD, 1, size=0)) == 0
+            and api_of(cluster).get("topics/t/messages", limit=1, order="oldest")["items"][0]["offset"] > 0
+        ),
+        "the compaction",
+        timeout=180,
+        interval=1,
+    )
+    assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
+
+
+@pytest.mark.long
+def test_a_full_node_backs_up_and_restores(make_cluster):
+    cluster, width = make_cluster(1, start=False), 6
+    start_open(cluster, "--memory", "128MiB", *encrypt_and_back_up(cluster))
+    create_topic(cluster, "t", width, config=TIERED)
+    records = [os.urandom(500_000) for _ in range(50)]
+    for index in range(width):
+        produce(cluster, "t", records, partition=index)
+    fill_keys(cluster.etcd())
+    cluster.cli("backup", "create", timeout=300)
+    cluster.cli("backup", "restore", "latest", "--topic", "t", "--as", "copy", timeout=300)
+    assert Counter(message.value() for message in consume(cluster, "copy")) == dict.fromkeys(records, width)
+    print(f"peak memory {peak_mib(cluster.nodes[0])}")
+    assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
+
+
+@pytest.mark.long
+def test_a_full_follower_installs_a_full_snapshot(make_cluster):
+    cluster = start_open(make_cluster(3, start=False), "--memory", "128MiB")
+    leader = cluster.leader()
+    follower, client = next(node for node in cluster.nodes if node is not leader), cluster.etcd(leader)
+    count = fill_keys(client)
+    assert count_keys(cluster.etcd(follower)) == count
+    follower.stop()
+    for round_ in 1, 2, 3:
+        client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"small/", range_end=b"small0"))
+        compact(client)
+        count = wait_until(lambda round_=round_: fill_keys(client, round_), "room for keys")
+    follower.start()
+    assert count_keys(cluster.etcd(follower)) == count
+    assert "installed" in follower.log
+    print(f"peak memory {[peak_mib(node) for node in cluster.nodes]}")
+    assert max(map(peak_mib, cluster.nodes)) <= 128 * MARGIN
+
+
 @pytest.mark.long
 @pytest.mark.timeout(600)
-def test_large_work_takes_turns(make_cluster):
-    """Each request holds 60 MB, and none of them costs a volatile key."""
-    memory_mib, width = 256, 6
+@pytest.mark.parametrize("memory_mib", [128, 192, 512])
+def test_large_work_takes_turns(make_cluster, memory_mib):
+    """Each request holds about as much as it may, and none of them costs a volatile key."""
+    width = 6
     flags = ["--memory", f"{memory_mib}MiB", "--admin-api-queries", str(2 * width)]
     cluster = start_open(make_cluster(1, start=False), *flags)
-    node, api, batch = cluster.nodes[0], api_of(cluster), expanding_batch(3)
+    node, api, batch = cluster.nodes[0], api_of(cluster), expanding_batch(LZ4, memory_mib // 8)
     make_volatile(node)
     cache = cache_of(node)
-    for number in range(80):
+    for number in range(memory_mib // 4):
         cache.set(f"page:{number}", LARGE[:200_000], ex=3_600)
     create_topic(cluster, "t", width)
 
-    def produce(index):
-        with cluster.raw_kafka() as connection:
-            frame = request("Produce", acks=-1, index=index, records=batch)
-            assert ask(connection, "Produce", frame)["error"] == 0
+    def append(index):
+        assert produce_batch(cluster, batch, index) == 0
 
     def scan(index):
         assert len(api.get("topics/t/messages", partition=index, limit=2)["items"]) == 2
 
     def query(_):
-        numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 400)"
-        sql = f"{numbers} SELECT count(*) FROM (SELECT DISTINCT randomblob(100000) FROM n)"
-        assert api.post("query", {"sql": sql})["rows"] == [[400]]
+        megabytes = memory_mib // 26
+        assert api.post("query", {"sql": distinct_blobs(megabytes)})["rows"] == [[10 * megabytes]]
 
-    for steps in [produce], [query], [produce, scan, query]:
+    for steps in [append], [query], [append, scan, query]:
         with ThreadPoolExecutor(3 * width) as pool:
             for call in [pool.submit(step, index) for index in range(width) for step in steps]:
                 call.result()
         print(f"peak memory {peak_mib(node)}")
         assert peak_mib(node) <= memory_mib * MARGIN
-    assert cache.dbsize() == 80
+    assert cache.dbsize() == memory_mib // 4
     wait_until(lambda: pool_mib(node, "requests") < 1, "the reservations' release")
 
 
@@ -256,15 +363,24 @@ def delete_everything(cluster, floods):
     cache_of(cluster.nodes[0]).flushall()
 
 
+@pytest.fixture(params=[256, 2_048])
+def confined(make_cluster, request):
+    """Three encrypted nodes and their --memory in MiB; the kernel kills one that exceeds it by the margin."""
+    cluster, memory_mib = make_cluster(3, start=False), request.param
+    flags = ["--memory", f"{memory_mib}MiB", "--quota-backend-bytes", "-1", "--shards", "2"]
+    with ExitStack() as stack:
+        for node in cluster.nodes:
+            stack.enter_context(memory_limit(node, int(memory_mib * MIB * MARGIN)))
+        yield start_open(cluster, *flags, *encrypt_and_back_up(cluster)), memory_mib
+
+
 @pytest.mark.long
 @pytest.mark.timeout(1_800)
-@pytest.mark.parametrize("memory_mib", [256, 2_048])
-def test_all_floods_at_once(make_cluster, memory_mib):
-    flags = ["--memory", f"{memory_mib}MiB", "--quota-backend-bytes", "-1"]
-    cluster = start_open(make_cluster(3, start=False), *flags)
+def test_all_floods_at_once(confined):
+    cluster, memory_mib = confined
     make_volatile(cluster.nodes[0])
-    for topic in TOPICS:
-        create_topic(cluster, topic, 1, 3)
+    for topic, config in zip(TOPICS, [TIERED, None, None], strict=True):
+        create_topic(cluster, topic, 1, 3, config)
     client = cluster.etcd()
     for number in range(KEYS):
         retry(lambda number=number: client.put(key(number), large(number)), "a write")
@@ -277,6 +393,7 @@ def test_all_floods_at_once(make_cluster, memory_mib):
             assert floods.is_full.wait(1_200), "the keys never filled their pool"
             time.sleep(15)
             administer(cluster)
+            wait_until(lambda: cluster.cli("backup", "create", timeout=600), "a backup", 900, AssertionError)
         finally:
             stop.set()
         print(*(each.result() for each in running), sep="\n")

@@ -307,19 +307,19 @@ def read_bytes(node):
     return int(Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
 
 
-def expanding_batch(codec):
-    """60 records of 1 MB, which compress to little; the key of each replaces the one before."""
+def expanding_batch(codec, count, size=1_000_000):
+    """Records that compress to little; the key of each replaces the one before."""
     batch = DefaultRecordBatchBuilder(2, codec, False, -1, -1, -1, 1 << 30)
     now = int(time.time() * 1_000)
-    for offset in range(60):
-        batch.append(offset, now + offset, b"k", bytes(1_000_000), [])
+    for offset in range(count):
+        batch.append(offset, now + min(offset, 100), b"k", bytes(size), [])
     return bytes(batch.build())
 
 
 @pytest.mark.parametrize("codec", [1, 3], ids=["gzip", "lz4"])
 def test_batches_that_expand(make_cluster, codec):
     cluster, width = make_cluster(1, flags=[*FLAGS, *OPEN_API]), 6
-    node, batch = cluster.nodes[0], expanding_batch(codec)
+    node, batch = cluster.nodes[0], expanding_batch(codec, MEMORY_MIB // 8)
     create_topic(cluster, "t", width)
     api = AdminAPI(f"http://{node.http}")
 

@@ -91,7 +91,7 @@ let limitTables: [String: String] = [
     partitions catching up from one node to another | \(n: ReplicationLimits.bulkTransfersPerNodeMax), plus as many moves | the others wait
     scrubbing of stored data | \(bytes: MartletGroups.Limits.scrubBytesPerSecond)/s | a pass takes longer
     objects in a backup | \(n: BackupLimits.objectsMax), in chunks of \(bytes: BackupLimits.chunkBytes) | the backup fails
-    transfers of a node's one backup job | \(n: BackupLimits.parallelTransfers) | the others wait
+    transfers of a node's one backup job | \(n: BackupLimits.parallelTransfers), or [fewer on a small node](../operations/memory.md#large-work) | the others wait
     results of backup jobs | \(n: BackupLimits.endedJobsMax) | the oldest is dropped
     """,
     "tenants": """
@@ -126,7 +126,7 @@ let limitTables: [String: String] = [
     topics | \(n: MartletController.Limits.topicsMax) (tested with 10,000) | POLICY_VIOLATION
     partitions | \(n: MartletController.Limits.partitionsOfTopicMax) per topic, \(n: MartletController.Limits.partitionsMax) per cluster (tested with 50,000) | INVALID_PARTITIONS
     replicas on a node | its [replica limit](../operations/memory.md#the-replica-limit) | POLICY_VIOLATION
-    record batch | `max.message.bytes`, at most \(bytes: RecordLimits.batchBytesMax); \(bytes: MartletCompression.Limits.payloadBytesMax) decompressed | MESSAGE_TOO_LARGE
+    record batch | `max.message.bytes`, at most \(bytes: RecordLimits.batchBytesMax); \(bytes: MartletCompression.Limits.payloadBytesMax) decompressed, or 1/8 of the smallest `--memory` if that is less | MESSAGE_TOO_LARGE
     invalid records listed per batch | \(n: RecordLimits.invalidRecordsReportedMax) | the rest are not listed
     records in a node's memory | `--record-memory-bytes` | producers wait for the disk; at \(n: PartitionLimits.recordMemoryExcess) times the limit, KAFKA_STORAGE_ERROR
     disk space | all but [the reserve](../operations/disk-full.md) | KAFKA_STORAGE_ERROR

@@ -14,7 +14,7 @@ import Testing
 
     init() throws {
         pools.rebalance(residentBytes: 104 << 20)
-        gate.charge(to: pools.requests)
+        gate.charge(to: pools)
         let records = ByteSlice([UInt8](repeating: 0, count: 2_000_000))
         batch = try #require(CompressionCodec.gzip.compressed(records))
     }
@@ -23,7 +23,7 @@ import Testing
     private func decompress(_ bytes: ByteSlice, onAttempt: (_ limit: Int) -> Void) -> Int? {
         try? gate.run { (limit) throws(CompressionError) in
             onAttempt(limit)
-            #expect(pools.requests.usedBytes == limit)
+            #expect(pools.requests.usedBytes == min(2 * limit, 32 << 20))
             return try CompressionCodec.gzip.decompressed(bytes, limit: limit).count
         } isTooLarge: {
             $0 != .malformed(.gzip)
@@ -49,7 +49,7 @@ import Testing
             pools.rebalance(residentBytes: residentMiB << 20)
             #expect(decompress(batch) { attempts.append($0) } == 2_000_000)
         }
-        #expect(attempts == [13 << 20, 1 << 20, 64 << 20])
+        #expect(attempts == [13 << 19, 1 << 20, 64 << 20])
     }
 
     @Test func largeBatchesTakeTurns() async {

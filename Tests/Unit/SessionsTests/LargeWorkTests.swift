@@ -1,4 +1,3 @@
-import MartletController
 import MartletGroups
 import MartletSessions
 import Testing
@@ -6,12 +5,12 @@ import Testing
 @Suite struct LargeWorkTests {
     /// The pool for requests has 104 MiB while nothing else is resident.
     private let pools = MemoryPools(totalBytes: 128 << 20)
-    private let budget: QueuedBudget
+    private let budget: LargeWorkQueue
 
-    init() { budget = QueuedBudget(forLargeWorkIn: pools.requests) }
+    init() { budget = LargeWorkQueue(in: pools) }
 
     private func lease(_ mebibytes: Int) async -> QueuedBudget.Lease {
-        await budget.lease(mebibytes << 20, for: .soleTenant)
+        await budget.lease(mebibytes << 20)
     }
 
     @Test func workRunsTogetherOnlyIfAllOfItFits() async {

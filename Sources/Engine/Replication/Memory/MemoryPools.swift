@@ -14,6 +14,9 @@ public struct MemoryPools: Sendable {
     /// The memory that one replica of a partition, a coordinator or an empty keyspace is counted for.
     public static let replicaBytes = 8 << 10
 
+    /// The least memory that a node plans with.
+    public static let totalBytesMin = 128 << 20
+
     /// The occupancy, in sixteenths, above which caches must shrink.
     private static let shortSixteenths = 13
 
@@ -46,6 +49,12 @@ public struct MemoryPools: Sendable {
     }
 
     public var all: [MemoryPool] { terms.map(\.pool) }
+
+    /// The most that one piece of large work may hold: a query, a backup, or a batch and its copy.
+    public var largeWorkBytes: Int { Self.largeWorkBytes(ofTotal: totalBytes) }
+
+    /// A quarter, which is free even beside a full pool for state.
+    public static func largeWorkBytes(ofTotal totalBytes: Int) -> Int { totalBytes / 4 }
 
     /// Whether so little is free that the allocator should return what it can.
     public func isShort(residentBytes: Int) -> Bool {

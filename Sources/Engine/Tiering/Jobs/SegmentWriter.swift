@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletEnvironment
+internal import MartletGroups
 internal import MartletModel
 internal import MartletSessions
 internal import MartletStreams
@@ -9,11 +10,13 @@ internal import MartletStreams
 /// Only one call may be pending at a time.
 final class SegmentWriter {
     private let scope: LeaderScope
+    private let charge: PoolCharge
     private var builder: SegmentBuilder
 
     init(_ scope: LeaderScope, generation: UInt64) {
         let (random, settings) = (scope.context.environment.random, scope.context.settings)
         self.scope = scope
+        charge = PoolCharge(settings.uploadBytes, to: scope.context.shard.pools.requests)
         builder = SegmentBuilder(
             id: RemoteSegment.ID(generation: generation, nonce: random.next()),
             encryptionKey: settings.encrypts ? random.bytes(RemoteSegment.keyBytes) : nil,

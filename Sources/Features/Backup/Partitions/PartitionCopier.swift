@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 public import MartletBytes
-public import MartletClientCore
+internal import MartletClientCore
 internal import MartletCompression
 public import MartletKafkaWire
 public import MartletModel
@@ -12,28 +12,12 @@ public protocol PartitionSource: Sendable {
     /// Returns at least one batch from `position` on, or nil if the log no longer has that offset.
     func fetch(from position: Int64, committedOnly: Bool) async throws -> FetchResponse.Partition?
 
-    /// Runs `body`, which may decompress one batch, within the memory that the process has for that.
-    func withCodecs(
-        _ body: (any BatchCodecs) throws(KafkaClientError) -> CommittedBatches
-    ) throws(KafkaClientError) -> CommittedBatches
+    /// The codecs for a batch that begins before a copy does.
+    var codecs: any BatchCodecs { get }
 }
 
 extension PartitionSource {
-    public func withCodecs(
-        _ body: (any BatchCodecs) throws(KafkaClientError) -> CommittedBatches
-    ) throws(KafkaClientError) -> CommittedBatches {
-        try body(.system)
-    }
-
-    fileprivate func committedBatches(
-        in answer: FetchResponse.Partition,
-        from position: Int64,
-        before end: Int64
-    ) throws(KafkaClientError) -> CommittedBatches {
-        try withCodecs { (codecs) throws(KafkaClientError) in
-            try CommittedBatches(answer, from: position, before: end, codecs: codecs)
-        }
-    }
+    public var codecs: any BatchCodecs { .system }
 }
 
 /// Copies a partition's committed records in two phases: the bulk before the cut, and the rest after.
@@ -126,7 +110,12 @@ public struct PartitionCopier: Sendable {
                 isComplete = false
                 break
             }
-            let read = try source.committedBatches(in: answer, from: position, before: stableEnd)
+            let read = try CommittedBatches(
+                answer,
+                from: position,
+                before: stableEnd,
+                codecs: source.codecs
+            )
             let end = max(stableEnd, answer.highWatermark)
             let stamped = try await times.stamp(read.batches, of: answer, from: source, before: end)
             try await append(stamped, to: &builder)
@@ -163,7 +152,12 @@ public struct PartitionCopier: Sendable {
         let isIntact = try await read(source, before: end) { answer, offset, _ in
             var answer = answer
             answer.abortedTransactions = scan.excluded(from: offset, committing: committing)
-            let committed = try source.committedBatches(in: answer, from: offset, before: end)
+            let committed = try CommittedBatches(
+                answer,
+                from: offset,
+                before: end,
+                codecs: source.codecs
+            )
             let stamped = try await times.stamp(
                 committed.batches,
                 of: answer,
@@ -189,8 +183,13 @@ public struct PartitionCopier: Sendable {
         guard let answer = try await source.fetch(from: mark.offset, committedOnly: true) else {
             return false
         }
-        return try source.committedBatches(in: answer, from: mark.offset, before: mark.offset + 1)
-            .batches.first?.mark == mark
+        return try CommittedBatches(
+            answer,
+            from: mark.offset,
+            before: mark.offset + 1,
+            codecs: source.codecs
+        )
+        .batches.first?.mark == mark
     }
 
     private var newBuilder: ChunkBuilder {

@@ -25,6 +25,9 @@ public struct BackupReader: Sendable {
         }
     }
 
+    /// The partitions or keyspaces that may be read at once.
+    public var transfers: Int { repository.transfers }
+
     /// Whether the contents can be read; otherwise only the checksums can be verified.
     public var isUnlocked: Bool { key != nil || manifest.summary.key == nil }
 
@@ -49,7 +52,7 @@ public struct BackupReader: Sendable {
         progress: @escaping @Sendable (Int) -> Void = { _ in }
     ) async throws {
         let names = Set(chunks?.map(\.object) ?? Array(manifest.objects.keys)).sorted()
-        let problems = try await names.concurrentMap(limit: BackupLimits.parallelTransfers) {
+        let problems = try await names.concurrentMap(limit: transfers) {
             (name) -> [String] in
             do {
                 progress(try await (isUnlocked ? read(name) : stored(name)).count)

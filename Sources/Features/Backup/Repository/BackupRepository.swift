@@ -26,9 +26,21 @@ public struct BackupRepository: Sendable {
     /// The bytes that backups may still add, if the store shares a disk with the node's data.
     let spareBytes: @Sendable () -> Int
 
-    public init(_ store: any ObjectStore, spareBytes: @escaping @Sendable () -> Int = { .max }) {
+    /// The chunks that one job may move at once.
+    public let transfers: Int
+
+    /// `memoryBytes` is what one job may hold, which always allows one transfer.
+    public init(
+        _ store: any ObjectStore,
+        memoryBytes: Int = .max,
+        spareBytes: @escaping @Sendable () -> Int = { .max }
+    ) {
         self.store = store
         self.spareBytes = spareBytes
+        transfers = max(
+            1,
+            min(BackupLimits.parallelTransfers, memoryBytes / BackupLimits.transferBytes)
+        )
     }
 
     public var location: String { store.location }

@@ -39,6 +39,9 @@ public actor BackupWriter {
     private var uploads: [Task<(name: String, object: BackupManifest.Object), any Error>] = []
     private var objectCount = 0
 
+    /// The partitions or keyspaces that may be copied at once.
+    public nonisolated var transfers: Int { repository.transfers }
+
     /// Begins a backup, which builds on the cluster's latest one unless it `isFull`.
     ///
     /// It is also full if that backup cannot be read, or is encrypted with another wrapping key.
@@ -183,7 +186,7 @@ public actor BackupWriter {
         _ plaintext: ByteSlice,
         onStored: @escaping @Sendable (String, BackupManifest.Object) async -> Void
     ) async throws -> String {
-        while uploads.count >= BackupLimits.parallelTransfers || !hasRoom(for: plaintext.count) {
+        while uploads.count >= transfers || !hasRoom(for: plaintext.count) {
             guard !uploads.isEmpty else { throw Self.noRoom }
             try await awaitUpload()
         }

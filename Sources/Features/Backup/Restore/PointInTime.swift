@@ -18,7 +18,7 @@ extension BackupCatalog.Tenant {
         for (index, topic) in topics.enumerated() {
             let point = try PointInTime(of: topic, near: time)
             let partitions = try await topic.partitions.indices.concurrentMap(
-                limit: BackupLimits.parallelTransfers
+                limit: reader.transfers
             ) {
                 try await point.partition($0, reading: reader)
             }

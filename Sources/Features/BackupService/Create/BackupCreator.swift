@@ -170,7 +170,7 @@ struct BackupCreator: Sendable {
             $1
         }
         let committed = keyspaces.flatMap { cut.keyspaces[$0.group]?.committed ?? [] }
-        let copies = try await keyspaces.concurrentMap(limit: BackupLimits.parallelTransfers) {
+        let copies = try await keyspaces.concurrentMap(limit: writer.transfers) {
             [self] in try await copy($0, at: cut, committed: committed, parents: previous)
         }
         for (keyspace, copy) in zip(keyspaces, copies) {

@@ -2,7 +2,6 @@ internal import FoundationEssentials
 internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
-internal import MartletCompression
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletKafkaWire
@@ -30,15 +29,7 @@ struct TopicsCopier: Sendable {
         let isTiered: Bool
         let omissions: Omissions
 
-        func withCodecs(
-            _ body: (any BatchCodecs) throws(KafkaClientError) -> CommittedBatches
-        ) throws(KafkaClientError) -> CommittedBatches {
-            try DecompressionGate.shared.run { (limit) throws(KafkaClientError) in
-                try body(SystemCodecs(limit: limit))
-            } isTooLarge: {
-                if case .invalidResponse = $0 { true } else { false }
-            }
-        }
+        var codecs: any BatchCodecs { GatedCodecs() }
 
         func fetch(
             from position: Int64,
@@ -99,7 +90,7 @@ struct TopicsCopier: Sendable {
     func finish(at cut: ClusterCut, into contents: inout BackupCatalog.Tenant) async throws {
         let results = try await cluster.withStreams(in: tenant.id) { kafka in
             try await copies(in: cut.image, kafka)
-                .concurrentMap(limit: BackupLimits.parallelTransfers) {
+                .concurrentMap(limit: writer.transfers) {
                     (item: Copy) -> (GroupID, BackupCatalog.Partition?) in
                     let partition = try await finish(item, at: cut)
                     return (item.group, partition)
@@ -180,7 +171,7 @@ struct TopicsCopier: Sendable {
     private mutating func catchUp(_ kafka: any KafkaCluster) async throws {
         let (image, starts, ends) = try await bounds(kafka)
         let results = try await copies(in: image, kafka)
-            .concurrentMap(limit: BackupLimits.parallelTransfers) {
+            .concurrentMap(limit: writer.transfers) {
                 [job, omissions] (item) -> Copy in
                 defer { job.finishPart(item.group) }
                 var updated = item

@@ -1,6 +1,7 @@
 internal import MartletBackup
 internal import MartletClientCore
 internal import MartletEnvironment
+internal import MartletGroups
 internal import MartletObjectStorage
 internal import MartletUserInput
 
@@ -170,6 +171,9 @@ actor JobRunner {
         }
         var failure: CLIError?
         do {
+            let byteCount = options.repository.transfers * BackupLimits.transferBytes
+            let charge = PoolCharge(byteCount, to: options.pool)
+            defer { withExtendedLifetime(charge) {} }
             try await StorePatience.run(onWait: { _ in progress.note(Self.waitingNote) }, body)
         } catch {
             failure = progress.explain(error)

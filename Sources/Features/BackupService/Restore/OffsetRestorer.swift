@@ -114,7 +114,7 @@ struct OffsetRestorer: Sendable {
             else { continue }
             wanted.append((id, partition))
         }
-        let found: [Int64] = try await wanted.concurrentMap(limit: BackupLimits.parallelTransfers) {
+        let found: [Int64] = try await wanted.concurrentMap(limit: restorer.reader.transfers) {
             // A wrong lag is no reason to give up the restored records.
             (try? await $0.partition.recordEnd(reading: restorer.reader)) ?? $0.partition.end
         }

@@ -189,7 +189,7 @@ struct Restorer: Sendable {
         after preflight: RestorePreflight
     ) async throws {
         for isSmall in [true, false] {
-            let limit = isSmall ? BackupLimits.parallelSmallItems : BackupLimits.parallelTransfers
+            let limit = isSmall ? BackupLimits.parallelSmallItems : reader.transfers
             let chosen = keyspaces.filter {
                 (reader.isSmall($0.chunks) && !preflight.replaced.contains(tenant.item($0)))
                     == isSmall

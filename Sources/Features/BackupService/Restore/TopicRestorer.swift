@@ -2,12 +2,12 @@ internal import MartletAdministration
 internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
-internal import MartletCompression
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletSegments
 internal import MartletStreams
 internal import MartletUserInput
 internal import Synchronization
@@ -188,7 +188,7 @@ struct TopicRestorer: Sendable {
         }
         var ends = try await batch.fill(parts)
         let rest = parts.filter { ends[$0.id] == nil }
-        let results = try await rest.concurrentMap(limit: BackupLimits.parallelTransfers) {
+        let results = try await rest.concurrentMap(limit: restorer.reader.transfers) {
             part -> [Int64] in
             var end: [Int64] = []
             try await report.attempt("\(tenant.item(part.topic)), partition \(part.index)") {
@@ -385,7 +385,7 @@ struct TopicRestorer: Sendable {
                 part.id,
                 source: source,
                 logStart: partition.start,
-                codecs: .system
+                codecs: GatedCodecs()
             )
         } catch {
             // An earlier restore may have been interrupted while it promoted the topic.
@@ -408,7 +408,7 @@ struct TopicRestorer: Sendable {
         restorer.job.add(bytes: restorer.reader.size(of: partition.chunks.dropLast(chunks.count)))
         try await restorer.reader.forEach(
             chunks,
-            sharesCluster: { activeFills.value == BackupLimits.parallelTransfers }
+            sharesCluster: { activeFills.value == restorer.reader.transfers }
         ) { chunk, bytes in
             await importer.shareWindow(among: activeFills.value)
             let batches = try partition.restoredBatches(in: bytes)

@@ -31,7 +31,7 @@ struct TopicBrowser {
     }
 
     /// Scans that meet a batch which is larger than their reservation wait here.
-    private let largeWork: QueuedBudget
+    private let largeWork: LargeWorkQueue
     private let client: any KafkaCluster
     private let topic: MetadataResponse.Topic
     private let isBackward: Bool
@@ -44,7 +44,7 @@ struct TopicBrowser {
         topic name: String,
         partition: Int32?,
         isBackward: Bool,
-        largeWork: QueuedBudget
+        largeWork: LargeWorkQueue
     ) async throws {
         var topic = try await client.topics.describe(name)
         if let partition {
@@ -135,7 +135,9 @@ struct TopicBrowser {
         } catch {
             guard turn == nil, case .invalidResponse = error else { throw error }
         }
-        turn = await largeWork.lease(MartletCompression.Limits.payloadBytesMax, for: .soleTenant)
+        turn = await largeWork.lease(
+            min(MartletCompression.Limits.payloadBytesMax, largeWork.leaseBytesMax)
+        )
         return try await fetch(offsets, turn: &turn)
     }
 

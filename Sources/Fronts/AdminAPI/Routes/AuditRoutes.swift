@@ -16,7 +16,7 @@ enum AuditRoutes {
         case succeeded, failed, denied, dropped
     }
 
-    static func add(to table: inout RouteTable, largeWork: QueuedBudget) {
+    static func add(to table: inout RouteTable, largeWork: LargeWorkQueue) {
         table.add(.get, "audit", query: PageRequest.parameters + ["outcome"]) { request, caller in
             guard caller.identity.tenant == .default else {
                 caller.audit("ReadAudit", "topic \(SystemTopic.audit)", .denied)
@@ -31,7 +31,7 @@ enum AuditRoutes {
     private static func list(
         _ request: APIRequest,
         _ client: any KafkaCluster,
-        _ largeWork: QueuedBudget
+        _ largeWork: LargeWorkQueue
     ) async throws -> Page<AuditRecord> {
         let outcome: Outcome? = try request.choice("outcome")
         let (search, limit) = try (request.search(), request.limit)

@@ -43,7 +43,8 @@ enum MessageRoutes {
         let unavailablePartitions: [Int32]
     }
 
-    static func add(to table: inout RouteTable, schemas: SchemaRegistry?, largeWork: QueuedBudget) {
+    static func add(to table: inout RouteTable, schemas: SchemaRegistry?, largeWork: LargeWorkQueue)
+    {
         let query = [
             "order", "partition", "offset", "time_ms", "filter", "wait_ms", "limit", "cursor",
             "decode",
@@ -100,7 +101,7 @@ enum MessageRoutes {
         _ client: any KafkaCluster,
         _ registry: SchemaRegistry?,
         _ caller: Caller,
-        _ largeWork: QueuedBudget
+        _ largeWork: LargeWorkQueue
     ) async throws -> MessagePage {
         let isBackward = try request.choice("order") != Order.oldest
         let partition = try request.integer("partition", in: 0...Int32.max)
@@ -162,7 +163,7 @@ enum MessageRoutes {
     private static func read(
         _ request: APIRequest,
         _ client: any KafkaCluster,
-        _ largeWork: QueuedBudget
+        _ largeWork: LargeWorkQueue
     ) async throws -> MessageView {
         let partition = try request.integer("partition", in: 0...Int32.max) ?? 0
         let offset = try request.integer("offset", in: 0...APILimits.integerMax) ?? 0

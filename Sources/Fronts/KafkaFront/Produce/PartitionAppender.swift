@@ -152,7 +152,7 @@ final class PartitionAppender: RequestHandler {
         }
         let outcome = ProducedBatch.Outcome { () throws(BatchError) in
             var decodedBytes = 0
-            return try produced.validated(decodedBytes: &decodedBytes)
+            return try produced.validated(&decodedBytes)
         }
         try checkSchemaIDs(outcome, for: append)
     }
@@ -219,8 +219,9 @@ final class PartitionAppender: RequestHandler {
             let job = validations.startJob()
             let batches = job.entries.map(\.produced)
             let workers = context.environment.codecWorkers
+            let bytesMax = ProducedBatch.decompressedBytesMax(in: context.shard.metadata)
             let isAccepted = context.router.offload(to: workers, as: .continuation) {
-                ProducedBatch.validate(batches)
+                ProducedBatch.validate(batches, expandingTo: bytesMax)
             } completion: { [self] in
                 finish(job, $0)
             }

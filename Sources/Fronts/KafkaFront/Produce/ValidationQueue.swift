@@ -1,7 +1,9 @@
 internal import DequeModule
+internal import MartletAdministration
 internal import MartletBytes
 internal import MartletCompression
 internal import MartletController
+internal import MartletGroups
 internal import MartletModel
 internal import MartletSegments
 internal import MartletSessions
@@ -43,12 +45,12 @@ struct ProducedBatch: Sendable {
     let receivedAt: Int64
 
     /// Returns the outcomes of a prefix of `batches`, at least one.
-    static func validate(_ batches: [ProducedBatch]) -> [Outcome] {
+    static func validate(_ batches: [ProducedBatch], expandingTo bytesMax: Int) -> [Outcome] {
         var outcomes: [Outcome] = []
         var decodedBytes = 0
         for produced in batches where decodedBytes < Limits.bytesPerValidationJob {
             do throws(BatchError) {
-                outcomes.append(.success(try produced.validated(decodedBytes: &decodedBytes)))
+                outcomes.append(.success(try produced.validated(upTo: bytesMax, &decodedBytes)))
             } catch {
                 outcomes.append(.failure(error))
             }
@@ -56,17 +58,27 @@ struct ProducedBatch: Sendable {
         return outcomes
     }
 
+    /// The most that a new batch may decompress to, so that the smallest node can hold it and a copy.
+    static func decompressedBytesMax(in image: MetadataImage?) -> Int {
+        let nodeBytes = max(image?.smallestMemoryBytes ?? .max, MemoryPools.totalBytesMin)
+        return min(
+            MartletCompression.Limits.payloadBytesMax,
+            MemoryPools.largeWorkBytes(ofTotal: nodeBytes) / 2
+        )
+    }
+
     /// It blocks only if the batch is compressed.
-    func validated(decodedBytes: inout Int) throws(BatchError) -> ValidatedBatch {
-        if batch.header.attributes.codec == CompressionCodec.none,
-            !ImportEnvelope.isEnvelope(batch.bytes)
-        {
-            return try validated(
-                decodedBytes: &decodedBytes,
-                limit: MartletCompression.Limits.payloadBytesMax
-            )
-        }
-        return try DecompressionGate.shared.run { (limit) throws(BatchError) in
+    ///
+    /// An import is not held to `bytesMax`, because it carries what another cluster has accepted.
+    func validated(
+        upTo bytesMax: Int = MartletCompression.Limits.payloadBytesMax,
+        _ decodedBytes: inout Int
+    ) throws(BatchError) -> ValidatedBatch {
+        let isImport = ImportEnvelope.isEnvelope(batch.bytes)
+        return try DecompressionGate.shared.run(
+            isCompressed: isImport || batch.header.attributes.codec != CompressionCodec.none,
+            upTo: isImport ? MartletCompression.Limits.payloadBytesMax : bytesMax
+        ) { (limit) throws(BatchError) in
             try validated(decodedBytes: &decodedBytes, limit: limit)
         } isTooLarge: {
             if case .recordsTooLarge = $0 { true } else { false }

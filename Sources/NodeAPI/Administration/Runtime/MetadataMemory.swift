@@ -49,11 +49,7 @@ public enum MetadataMemory: CaseIterable, Sendable {
     }
 
     /// Every member holds the metadata, so the smallest decides.
-    func limitBytes(in image: MetadataImage) -> Int {
-        // A node registers room for one replica per 32 KiB.
-        let capacity = image.nodes.compactMap(\.replicaCapacity).reduce(Int(Int32.max), min)
-        return capacity * (32 << 10) / divisor
-    }
+    func limitBytes(in image: MetadataImage) -> Int { image.smallestMemoryBytes / divisor }
 
     /// The part of the limit that several tenants divide, including the admins' reserve.
     func sharedBytes(in image: MetadataImage) -> Int {
@@ -114,4 +110,12 @@ extension BudgetTally {
 
 extension [ACLBinding] {
     var textBytes: Int { sum { $0.name.count + $0.principal.utf8.count + $0.host.utf8.count } }
+}
+
+extension MetadataImage {
+    /// The least `--memory` of any member.
+    public var smallestMemoryBytes: Int {
+        // A node registers room for one replica per 32 KiB.
+        nodes.lazy.compactMap(\.replicaCapacity).reduce(Int(Int32.max), min) * (32 << 10)
+    }
 }

@@ -58,7 +58,7 @@ public struct MemoryBudget: Sendable, Equatable {
     /// etcd requests that have arrived in part.
     public let etcdRequestBytes: Int
 
-    /// Each kind of buffer that a port keeps for its clients.
+    /// Each kind of buffer or cache that is kept for clients.
     public var bufferBytes: Int { min(totalBytes / 8, Self.bufferBytesMax) }
 
     /// The Raft logs of all keyspaces, coordinators and the control group.
@@ -75,11 +75,6 @@ public struct MemoryBudget: Sendable, Equatable {
 
     /// The indexes, leases and users of all keyspaces; other nodes derive it in the same way.
     public var keyBytes: Int { KeyBudget.limitBytes(replicaCapacity: replicaCapacity) }
-
-    /// Each of the smaller caches: receive buffers, fetch sessions and share groups' reads.
-    public var smallCacheBytes: Int { totalBytes / 16 }
-
-    public var parsedSchemaBytes: Int { bufferBytes / 2 }
 
     /// `recordBytes` and `valueCacheBytes` override their shares.
     ///

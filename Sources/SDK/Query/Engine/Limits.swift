@@ -18,9 +18,8 @@ enum Limits {
     static let batchRowsMax = 1_024
     static let batchBytesMax = 256 << 10
 
-    /// The schemas that a query remembers, and their memory on a node; it starts over beyond that.
+    /// The schemas that a query remembers; it starts over beyond that.
     static let schemasMax = 1_000
-    static let schemaBytesMax = 32 << 20
 
     /// The nesting of a JSON value, and the steps of a path into it.
     static let jsonDepthMax = 1_000

@@ -99,7 +99,7 @@ final class QuerySession {
             guard isKey else { throw registryFailure }
             return nil
         }
-        let isTooLarge = query.limits != nil && decoderBytes > Limits.schemaBytesMax
+        let isTooLarge = query.limits.map { decoderBytes > $0.memoryBytesMax / 2 } ?? false
         if isTooLarge || decoders.count >= Limits.schemasMax { (decoders, decoderBytes) = ([:], 0) }
         let decoder: SchemaDecoder?
         do {

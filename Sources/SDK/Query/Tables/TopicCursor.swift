@@ -110,10 +110,16 @@ final class TopicCursor: TableCursor {
 
     private func open(_ batch: RecordBatch) throws {
         try session.channel.checkCancellation()
+        let memoryLimit = session.query.limits?.memoryBytesMax
         let payload: ByteSlice
         do throws(CompressionError) {
-            payload = try batch.decompressedPayload()
+            payload = try batch.decompressedPayload(
+                limit: memoryLimit ?? MartletCompression.Limits.payloadBytesMax
+            )
         } catch {
+            if case .tooLarge = error, let memoryLimit {
+                throw QueryError.memoryExceeded(memoryLimit)
+            }
             throw damage("\(error)")
         }
         try cache.setCurrent(byteCount: pageBytes + payload.count)

@@ -1,5 +1,6 @@
 internal import MartletBackup
 internal import MartletBackupService
+internal import MartletGroups
 internal import MartletNodeSettings
 internal import MartletTelemetry
 
@@ -19,13 +20,15 @@ extension NodeConfiguration {
         )
         let reserve = backupStore.isShared ? 0 : diskReserveBytes
         return BackupJobs.Options(
-            BackupRepository(try backupStore.open()) { [dataDirectory] in
+            BackupRepository(try backupStore.open(), memoryBytes: pools.largeWorkBytes) {
+                [dataDirectory] in
                 guard reserve > 0 else { return .max }
                 // Space that cannot be measured may be the reserve.
                 guard let disk = DiskStatistics(of: dataDirectory) else { return 0 }
                 // Rejected producers resume only at an eighth above the reserve.
                 return Int(clamping: disk.usableBytes) - reserve - reserve / 8
             },
+            pool: pools.requests,
             isShared: backupStore.isShared,
             nodeName: name,
             acceptsTokens: acceptsTokens,

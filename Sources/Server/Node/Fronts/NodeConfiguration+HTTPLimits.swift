@@ -6,8 +6,8 @@ internal import MartletSystemEnvironment
 
 extension NodeConfiguration {
     /// A new use of the pool for connections.
-    func connectionBudget(_ cap: KeyPath<MemoryBudget, Int> = \.bufferBytes) -> SharedBudget {
-        SharedBudget(limit: memory[keyPath: cap], in: pools.connections)
+    func connectionBudget() -> SharedBudget {
+        SharedBudget(limit: memory.bufferBytes, in: pools.connections)
     }
 
     var httpLimits: HTTPLimits {

@@ -1,5 +1,6 @@
 internal import MartletController
 internal import MartletCoordinators
+internal import MartletGroups
 internal import MartletKafkaFront
 internal import MartletNodeSettings
 internal import MartletSessions
@@ -24,8 +25,11 @@ extension NodeConfiguration {
         settings.bufferBytesMax = memory.bufferBytes
         settings.responseBytesMax = memory.bufferBytes / 2
         settings.pendingBatchBytesMax = min(settings.pendingBatchBytesMax, memory.bufferBytes)
-        settings.fetchSessionBytesMax = memory.fetchSessionBytes
-        settings.shareCacheBytesMax = memory.shareCacheBytes(shardCount: shardCount)
+        settings.fetchSessionBytesMax = min(settings.fetchSessionBytesMax, memory.bufferBytes)
+        settings.shareCacheBytesMax = min(
+            shardCount * settings.shareCacheBytesMax,
+            memory.bufferBytes
+        )
         settings.pools = pools
         return KafkaFront.factory(settings: settings, tiering: tiering, schemas: schemas, log: log)
     }
@@ -33,12 +37,14 @@ extension NodeConfiguration {
     /// Does not contact the object store.
     func tieringSettings(
         unlocked: UnlockedKeys?,
+        shardCount: Int,
         log: Log
     ) throws(CLIError) -> TieringSettings {
         var settings = TieringSettings(store: TieringStore(store: try openObjectStore()))
         settings.isStoreShared = objectStore.isShared
         settings.encrypts = wrappingKey != nil
         settings.cacheBytes = recordMemoryBytes / 2
+        settings.limitUploads(to: pools.largeWorkBytes / shardCount)
         settings.warn = { log.tell(LogRecord(.warn, "tiered storage", [.text("problem", $0)])) }
         if let wrappingKey, let unlocked {
             let keys = ManifestKeys(wrappingKey, unlocked, in: dataDirectory, warn: settings.warn)

@@ -23,7 +23,7 @@ final class NodeServices: Sendable {
     let schemas: SchemaRegistry
 
     /// The memory of SQL queries, and of scans that meet a large batch.
-    let largeWork: QueuedBudget
+    let largeWork: LargeWorkQueue
     private let keyspaces: SystemKeyspaces
     let cache: CacheNode
 
@@ -47,7 +47,7 @@ final class NodeServices: Sendable {
         flags = FlagService(keyspaces)
         schemas = SchemaRegistry(
             keyspaces,
-            parsedBytesMax: configuration.memory.parsedSchemaBytes,
+            parsedBytesMax: configuration.memory.bufferBytes,
             parsingBytesMax: configuration.memory.bufferBytes,
             parsingPool: configuration.pools.requests
         )
@@ -58,7 +58,7 @@ final class NodeServices: Sendable {
             keyspace: discovery.catalogs.keyspace,
             lifetimeNanoseconds: configuration.xdsCertificateNanoseconds
         )
-        largeWork = QueuedBudget(forLargeWorkIn: configuration.pools.requests)
+        largeWork = LargeWorkQueue(in: configuration.pools)
         let queries = QueryRoutes(
             schemas,
             concurrency: configuration.adminAPI.concurrentQueries,

@@ -84,18 +84,13 @@ extension RecordBatch {
         do {
             guard header.baseOffset.number < start else { return try withoutProducer() }
             let codec = header.attributes.codec ?? CompressionCodec.none
-            guard
-                let rest = try suffix(
-                    from: Offset(start),
-                    of: try codecs.decompressedPayload(of: self)
-                )
-            else {
-                return nil
+            return try codecs.withDecompressedPayload(of: self) { records in
+                guard let rest = try suffix(from: Offset(start), of: records) else { return nil }
+                guard let payload = codecs.compressed(rest.payload, with: codec) else {
+                    throw BatchError.compressionFailed(codec)
+                }
+                return try rest.withPayload(payload, codec: codec).withoutProducer()
             }
-            guard let payload = codecs.compressed(rest.payload, with: codec) else {
-                throw BatchError.compressionFailed(codec)
-            }
-            return try rest.withPayload(payload, codec: codec).withoutProducer()
         } catch {
             throw .invalidResponse("the batch at offset \(header.baseOffset): \(error)")
         }
