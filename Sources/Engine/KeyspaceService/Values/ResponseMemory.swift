@@ -45,13 +45,15 @@ public struct ResponseMemory {
     /// Long reads of a larger keyspace bypass the cache of values, which they would otherwise flush.
     public var cachedScanBytesMax: Int { max(service.settings.values.cacheBytes / 2, 64 << 20) }
 
-    /// Nil while other responses hold too much.
+    /// Nil while other responses hold too much; a single one fits however full the node is.
     public func reserve(_ byteCount: Int) -> Reservation? {
         guard let node = service.host?.ledger.responses else { return nil }
         let pool = service.engine.context.settings.pools.requests
         let reservation = Reservation(byteCount, in: [reserved, node], of: pool)
         let held = node.count
-        return held <= pool.limit(upTo: reservedBytesMax, held: held) ? reservation : nil
+        let isAlone = held == byteCount
+        let limit = isAlone ? reservedBytesMax : pool.limit(upTo: reservedBytesMax, held: held)
+        return held <= limit ? reservation : nil
     }
 }
 
