@@ -57,6 +57,11 @@ public final class CacheNode: Sendable {
             min(Batch.replyBytesMax, max(Store.valueBytesMax + (1 << 20), nodeBytes / 8))
         }
 
+        /// Each argument of a command takes up to 512 bytes while it runs.
+        var argumentsMax: Int {
+            min(RequestParser.argumentsMax, MemoryPools.largeWorkBytes(ofTotal: nodeBytes) / 512)
+        }
+
         /// More stripes make two shards meet less often, and locking all of them dearer.
         var stripeCount: Int {
             shardCount == 1 ? 1 : shardCount == 2 ? 8 : shardCount <= 4 ? 16 : 32
@@ -67,6 +72,7 @@ public final class CacheNode: Sendable {
 
     /// See `Settings.unitBytesMax`.
     let unitBytesMax: Int
+    let argumentsMax: Int
     let now: @Sendable () -> Moment
     let state: StripedLock
     let buffers: SharedBudget
@@ -87,6 +93,7 @@ public final class CacheNode: Sendable {
 
     /// The threads for long rounds of durable prefixes; nil uses the readers.
     let longRounds: (any Workers)?
+    public let longRoundMemory = WorkGate()
     let mover = Mover()
     public let splitAdvice = SplitAdvice()
     private let rules = Mutex(RuleFollowers())
@@ -111,7 +118,7 @@ public final class CacheNode: Sendable {
         now: @escaping @Sendable () -> Moment
     ) {
         self.settings = settings
-        unitBytesMax = settings.unitBytesMax
+        (unitBytesMax, argumentsMax) = (settings.unitBytesMax, settings.argumentsMax)
         self.now = now
         self.longRounds = longRounds
         traffic = (0..<settings.shardCount).map { _ in Traffic(startedAt: now().instant) }

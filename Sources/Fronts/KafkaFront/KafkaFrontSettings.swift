@@ -36,6 +36,9 @@ public struct KafkaFrontSettings: Sendable {
     /// The node's pools, which lower these limits while other uses need the memory.
     public var pools = MemoryPools()
 
+    /// Array elements in one request, each of which takes up to a kilobyte with its answer.
+    var requestElementsMax: Int { min(Limits.elementsOfRequestMax, pools.largeWorkBytes >> 10) }
+
     /// The time between two retention checks of a node with few partitions.
     public var retentionCheckNanoseconds: UInt64 = 5_000_000_000
 

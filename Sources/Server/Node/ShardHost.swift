@@ -93,6 +93,7 @@ final class ShardHost: Sendable {
             board: health.board
         )
         let cache = configuration.cacheNode(shardCount: shards.count, longRounds: roundWorkers)
+        cache.longRoundMemory.charge(to: configuration.pools)
         let fronts =
             configuration.fronts(
                 diagnostics,

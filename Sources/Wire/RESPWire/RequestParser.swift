@@ -31,6 +31,7 @@ public struct RequestParser: Sendable {
 
     /// The size above which a request is rejected.
     public var requestBytesMax: Int
+    public var argumentsMax = Self.argumentsMax
 
     /// Valid from when `parse` returns true until `consume`.
     public private(set) var request = Request()
@@ -85,7 +86,7 @@ public struct RequestParser: Sendable {
                     continue
                 }
                 guard let (count, end) = try header(at: 0, of: "multibulk") else { return false }
-                guard count <= Self.argumentsMax else {
+                guard count <= argumentsMax else {
                     throw ProtocolError("invalid multibulk length")
                 }
                 (state, length) = (.array(missing: max(0, count)), end)

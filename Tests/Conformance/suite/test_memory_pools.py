@@ -39,7 +39,7 @@ from test_repeated_writes import ask, request
 from test_working_memory import KEYS, LARGE, expanding_batch, get, get_and_write, large, one, page, txn
 
 MARGIN = 1.15
-FIND_COORDINATOR, DELETE_GROUPS = 10, 42
+OFFSET_FETCH, FIND_COORDINATOR, DELETE_GROUPS = 9, 10, 42
 NOT_COORDINATOR, MESSAGE_TOO_LARGE = 16, 10
 LZ4, ZSTD = 3, 4
 GROUP_BYTES = 30_000
@@ -112,6 +112,50 @@ def test_large_work_is_limited_by_the_smallest_node(make_cluster):
     for sql in distinct_blobs(12), "SELECT count(*) FROM t":
         with pytest.raises(APIError, match="more than 8 MiB of memory"):
             api_of(cluster).post("query", {"sql": sql})
+
+
+def test_the_elements_of_a_request_follow_the_memory(make_cluster):
+    cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB")
+    cache, broker = cache_of(cluster.nodes[0]), cluster.raw_kafka()
+    assert cache.mget(["k"] * 65_535) == [None] * 65_535
+    with pytest.raises(redis.RedisError):
+        cache.mget(["k"] * 65_536)
+
+    def fetch_offsets(count):
+        topics = struct.pack(">i", 1) + string("t") + struct.pack(">i", count) + bytes(4 * count)
+        return broker.call_bytes(OFFSET_FETCH, 2, string("0") + topics)
+
+    create_topic(cluster, "t")
+    assert settled(commit_offset, broker, 0) == 0
+    assert len(fetch_offsets(30_000)) == len(fetch_offsets(1))
+    with pytest.raises((OSError, AssertionError, EOFError)):
+        fetch_offsets(33_000)
+
+
+@pytest.mark.long
+def test_commands_on_a_large_durable_key_take_turns(make_cluster):
+    node = start_open(make_cluster(1, start=False), "--memory", "128MiB").nodes[0]
+    count, cache = 190_000, cache_of(node)
+    for first in range(0, count, 2_000):
+        cache.sadd("k", *range(first, first + 2_000))
+
+    def union(_):
+        # A command that has waited too long for its turn is not executed.
+        return wait_until(lambda: len(cache_of(node).sunion("k", "k")), "a turn", 300, redis.RedisError)
+
+    with ThreadPoolExecutor(8) as pool:
+        assert list(pool.map(union, range(8))) == [count] * 8
+    print(f"peak memory {peak_mib(node)}")
+    assert peak_mib(node) <= 128 * MARGIN
+
+
+def test_a_full_node_returns_what_it_deletes(make_cluster):
+    client = make_cluster(1, flags=["--memory", "128MiB"]).etcd()
+    with pytest.raises(grpc.RpcError, match="space exceeded"):
+        for number in range(100):
+            client.put((b"k/%03d" % number).ljust(MIB), b"")
+    deletion = rpc.DeleteRangeRequest(key=b"k/", range_end=b"k/035", prev_kv=True)
+    assert len(client.kv.DeleteRange(deletion).prev_kvs) == 35
 
 
 def distinct_blobs(megabytes):

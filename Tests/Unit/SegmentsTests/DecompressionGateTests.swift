@@ -7,7 +7,7 @@ import Synchronization
 import Testing
 
 @Suite struct DecompressionGateTests {
-    private let gate = DecompressionGate()
+    private let gate = WorkGate()
     /// Its pool for requests has 8 MiB.
     private let pools = MemoryPools(totalBytes: 128 << 20)
     private let batch: ByteSlice
@@ -21,7 +21,7 @@ import Testing
 
     /// Returns the decompressed size, or nil if the bytes are invalid.
     private func decompress(_ bytes: ByteSlice, onAttempt: (_ limit: Int) -> Void) -> Int? {
-        try? gate.run { (limit) throws(CompressionError) in
+        try? gate.run(upTo: 64 << 20) { (limit) throws(CompressionError) in
             onAttempt(limit)
             #expect(pools.requests.usedBytes == min(2 * limit, 32 << 20))
             return try CompressionCodec.gzip.decompressed(bytes, limit: limit).count
@@ -57,7 +57,8 @@ import Testing
             let running = Counter()
             for _ in 0..<8 {
                 tasks.addTask {
-                    let overlaps = try? gate.run { (limit) throws(CompressionError) in
+                    let overlaps = try? gate.run(upTo: 64 << 20) {
+                        (limit) throws(CompressionError) in
                         if limit == 1 << 20 { throw .tooLarge(limit: limit) }
                         let others = running.value.add(1, ordering: .relaxed).oldValue
                         defer { running.value.subtract(1, ordering: .relaxed) }

@@ -56,11 +56,35 @@ final class RoundThreads {
         gate.submit(for: holder) { [round, node, post = router.poster] in
             let ticket = threads.submit(.continuation) {
                 let start = node.now().instant
-                let outcome = round.run(on: keyspace, mayTakeLong: pool == .longRounds)
+                let outcome =
+                    pool == .readers
+                    ? round.run(on: keyspace, mayTakeLong: false)
+                    : round.runLong(on: keyspace, within: node.longRoundMemory)
                 node.chargeTime(since: start, to: round.tenant)
                 post { $0.durable.threads.completions.take(number)?(outcome) }
             }
             return ticket != nil
+        }
+    }
+}
+
+extension PartitionRound {
+    private struct NeedsMemory: Error {}
+
+    /// What a step of a long round takes of the gate's limit, which is half of the memory that it holds.
+    private static let stepBytes = 128
+    private static let bytesMax = 1 << 30
+
+    /// Runs beside other rounds while the node has room for its rows, and otherwise alone.
+    fileprivate func runLong(on keyspace: Keyspace, within gate: WorkGate) -> Outcome? {
+        try? gate.run(upTo: Self.bytesMax) { (limit) throws(NeedsMemory) in
+            let stepsMax = limit < Self.bytesMax ? limit / Self.stepBytes : .max
+            guard let outcome = run(on: keyspace, mayTakeLong: true, stepsMax: stepsMax) else {
+                throw NeedsMemory()
+            }
+            return outcome
+        } isTooLarge: { _ in
+            true
         }
     }
 }

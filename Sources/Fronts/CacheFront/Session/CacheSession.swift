@@ -274,6 +274,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
         parser.requestBytesMax =
             interpreter.isAdmitted
             ? min(Limits.requestBytes, front.node.unitBytesMax) : Limits.anonymousRequestBytes
+        parser.argumentsMax = front.node.argumentsMax
         do throws(ProtocolError) {
             guard !front.isShuttingDown, try parser.parse() else {
                 return interpreter.sealRound() ? .proceeded : .needsInput

@@ -53,7 +53,7 @@ struct RequestDispatcher {
         case .typed(_, let header, _): dispatch(request, header, body: nil)
         case .frame(let bytes):
             if session.login.isRaw { return dispatchToken(bytes) }
-            var reader = KafkaReader(bytes, elementsMax: Limits.elementsOfRequestMax)
+            var reader = KafkaReader(bytes, elementsMax: context.shared.settings.requestElementsMax)
             reader.screensText = !session.isInternal
             guard let header = try? KafkaRequestHeader(decoding: &reader) else {
                 return reject(request)

@@ -142,7 +142,7 @@ struct GroupOffsetHandler: CoordinatorHandler {
             return answer
         }
         let byID = call.version >= 10
-        let wanted = group.topics?.map {
+        let wanted = group.topics?.withoutRepeatedPartitions.map {
             ($0, authorizer.topic($0.name, $0.topicID, byID: byID, for: .describe))
         }
         // A missing name simply has no offsets, but a missing ID is an error.
@@ -274,5 +274,19 @@ extension [PartitionResult] {
     /// The codes by partition, as a request may have thousands.
     var codesByPartition: [TopicPartition: KafkaErrorCode] {
         Dictionary(map { ($0.place, $0.error.code) }, uniquingKeysWith: { first, _ in first })
+    }
+}
+
+extension [OffsetFetchRequest.Topic] {
+    /// Each partition is answered once, because its metadata can be a thousand times longer than its index.
+    fileprivate var withoutRepeatedPartitions: Self {
+        var seen: [ByteSlice: [KafkaUUID: Set<Int32>]] = [:]
+        return map { topic in
+            var once = topic
+            once.partitions.removeAll {
+                !seen[topic.name, default: [:]][topic.topicID, default: []].insert($0).inserted
+            }
+            return once
+        }
     }
 }

@@ -102,7 +102,7 @@ extension StoredBatch {
 extension RecordBatch {
     /// Whether the keys, values and headers are the same; only for workers, because it may decompress.
     fileprivate func hasRecords(of other: RecordBatch) -> Bool {
-        let isSame = try? DecompressionGate.shared.run { limit in
+        let isSame = try? DecompressionGate.run { limit in
             var own = records(in: try decompressedPayload(limit: limit))
             var others = other.records(in: try other.decompressedPayload(limit: limit))
             while let record = try own.next() {

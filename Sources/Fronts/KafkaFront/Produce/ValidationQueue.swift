@@ -75,7 +75,7 @@ struct ProducedBatch: Sendable {
         _ decodedBytes: inout Int
     ) throws(BatchError) -> ValidatedBatch {
         let isImport = ImportEnvelope.isEnvelope(batch.bytes)
-        return try DecompressionGate.shared.run(
+        return try DecompressionGate.run(
             isCompressed: isImport || batch.header.attributes.codec != CompressionCodec.none,
             upTo: isImport ? MartletCompression.Limits.payloadBytesMax : bytesMax
         ) { (limit) throws(BatchError) in

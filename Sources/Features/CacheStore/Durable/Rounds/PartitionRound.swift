@@ -142,7 +142,9 @@ public struct PartitionRound: Sendable {
     }
 
     /// Returns nil if it needs an evicted value that the keyspace has no source for, or is long and may not be.
-    public func run(on keyspace: Keyspace, mayTakeLong: Bool) -> Outcome? {
+    ///
+    /// It also returns nil after more than `stepsMax` searches, reads and changes of rows, which bounds its memory.
+    public func run(on keyspace: Keyspace, mayTakeLong: Bool, stepsMax: Int = .max) -> Outcome? {
         let revision = keyspace.revision
         var memory =
             memory.flatMap { $0.revision == revision ? $0 : nil } ?? Memory(revision: revision)
@@ -154,7 +156,7 @@ public struct PartitionRound: Sendable {
         )
         let keys = DurableKeys(rows, of: tenant, now: now, seed: seed)
         (rows.isReadOnly, keys.audience) = (isReadOnly, audience)
-        rows.replyBytesMax = replyBytesMax
+        (rows.replyBytesMax, rows.roundStepsMax) = (replyBytesMax, stepsMax)
         if isBrief { rows.shortStepsMax = RowSet.stepsOnShardMax / 32 }
         let scope = DurableScope(keys, versions: memory.versions, byteCount: keyspace.byteCount)
         var runner = JobRunner(in: keys, scope: scope, scripts: scripts)
@@ -173,8 +175,9 @@ public struct PartitionRound: Sendable {
             let count: Int = rows.changeCount
             progress.append(runner.run(job))
             isQuiet = isQuiet && !rows.hasVisibleChanges(after: count, byRead: !job.mayWrite)
-            guard isReadOnly || rows.failure != .needsThread else { return nil }
+            guard isReadOnly || rows.failure != .needsThread, !rows.exceedsRound else { return nil }
         }
+        rows.roundStepsMax = .max
         runner.move.log()
         if recordsHistory { memory.history.record(in: rows, isQuiet: isQuiet, random: seed) }
         let writes = RowWrites(base: revision, changes: rows.changes, needsRoom: runner.needsRoom)

@@ -50,6 +50,10 @@ final class RowSet {
     /// The steps after which a unit needs a thread that may take long.
     var shortStepsMax = stepsOnShardMax
 
+    /// The steps of all units, beyond which the whole round must run again with more memory.
+    var roundStepsMax = Int.max
+    var exceedsRound: Bool { steps > roundStepsMax }
+
     /// Lifts the limits of a unit.
     var isUnbounded = false
 
@@ -248,6 +252,7 @@ final class RowSet {
     /// Counts work before it is done.
     func take(steps count: Int) {
         steps += min(count, Self.stepsMax + 1)
+        if exceedsRound, !isUnbounded { return fail(.needsThread) }
         guard steps - stepsBeforeUnit > (mayTakeLong ? Self.stepsMax : shortStepsMax),
             !isUnbounded
         else { return }
