@@ -108,7 +108,7 @@ struct JSONValueTests {
         foundation.dateDecodingStrategy = .iso8601
         let expected = try? foundation.decode(Sample.self, from: Data(text.utf8))
         for encoding: String.Encoding in [.utf8, .utf16LittleEndian, .utf16BigEndian] {
-            let mark = encoding == .utf8 ? "" : "\u{feff}"
+            let mark = encoding == .utf8 || text.hasPrefix("\u{feff}") ? "" : "\u{feff}"
             let bytes = Array((mark + text).data(using: encoding) ?? Data())
             let found = [
                 try? BoundedDecoder(keys: .snakeCase).decode(Sample.self, from: bytes),
