@@ -11,7 +11,7 @@ struct KafkaPartitionsTests {
     /// A broker with one topic of one record, which goes by its ID from Fetch version 13 on.
     private struct Broker: KafkaCluster {
         let id: KafkaUUID
-        var fetchVersionMax: Int16 = 17
+        var fetchVersionMax: Int = 17
         let timeoutMilliseconds: Int32 = 1_000
         let leaders = PartitionLeaders()
 
@@ -26,7 +26,10 @@ struct KafkaPartitionsTests {
         ) throws(KafkaClientError) -> Response {
             var response: any KafkaMessage = MetadataResponse(topics: [topic])
             if let fetch = request as? FetchRequest {
-                let version = min(versionLimit ?? Request.api.preferredVersion, fetchVersionMax)
+                let version = min(
+                    Int(versionLimit ?? Request.api.preferredVersion),
+                    fetchVersionMax
+                )
                 let wanted = fetch.topics[0]
                 var builder = BatchBuilder()
                 builder.add(key: nil, value: "one", timestamp: 5)
@@ -75,8 +78,8 @@ struct KafkaPartitionsTests {
         #expect(error?.code == .unknownTopicOrPartition)
     }
 
-    @Test(arguments: [(first, Int16(17)), (first, 12), (.zero, 17), (.zero, 11)])
-    func aTopicIsReadWithOrWithoutIDs(id: KafkaUUID, fetchVersionMax: Int16) async throws {
+    @Test(arguments: [(first, 17), (first, 12), (.zero, 17), (.zero, 11)])
+    func aTopicIsReadWithOrWithoutIDs(id: KafkaUUID, fetchVersionMax: Int) async throws {
         let broker = Broker(id: id, fetchVersionMax: fetchVersionMax)
         #expect(try await broker.browse(broker.topic) == 1)
         #expect(try await broker.fetch(id)?.records?.joined.isEmpty == false)
