@@ -46,7 +46,7 @@ public struct MirrorUpdate: Sendable, Equatable {
     /// keeps revisions; it must be the only field.
     public var revisionFloor: Int64
     /// Adds this revision, which must follow the copy's, without versions, and compacts it, as the source
-    /// has. Only the expected checkpoint may accompany it. Release 0.2.0 ignores it.
+    /// has; only the expected checkpoint may accompany it, and release 0.2.0 ignores it.
     public var emptyRevision: Int64
 
     public init(

@@ -18,7 +18,7 @@ package enum Service: String, CaseIterable {
         }
     }
 
-    /// Where a command looks for this host's node. It asks for the Redis port, because 6379 may be a Redis's.
+    /// Where a command looks for this host's node, which tells its Redis port, since 6379 may be a Redis's.
     var localEndpoint: String { "127.0.0.1:\((self == .redis ? Self.etcd : self).defaultPort)" }
 
     /// The `protocol` of a node's `--listener`.

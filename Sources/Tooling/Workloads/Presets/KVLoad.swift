@@ -23,7 +23,9 @@ public struct KVLoad: Sendable {
     let keyspace: String?
     let access: ClientAccess
 
-    /// Connections take the endpoints in turn. The user in `access` is ignored: set `token`.
+    /// Connections take the endpoints in turn.
+    ///
+    /// The user in `access` is ignored: set `token`.
     public init(_ endpoints: [Endpoint], keyspace: String?, _ access: ClientAccess) {
         self.endpoints = endpoints
         self.keyspace = keyspace
