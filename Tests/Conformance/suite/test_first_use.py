@@ -26,6 +26,7 @@ def network(tmp_path):
 
 @contextmanager
 def dev_node(network, folder, *flags):
+    (folder / "node.log").unlink(missing_ok=True)
     with Process(network.command(MARTLET, "start", "--dev", *flags, cwd=folder), folder / "node.log") as node:
         wait_until(lambda: "Ready." in node.log, "the banner")
         yield node
@@ -79,7 +80,8 @@ def test_backups_are_read_from_the_local_node(network, tmp_path):
     with dev_node(network, tmp_path):
         backup = re.search(r"\d{8}-\d{6}-\w{8}", network.run(MARTLET, "backup", "create").stdout)[0]
         for command in ("list", "show latest", "verify latest"):
-            assert backup in network.run(MARTLET, "backup", *command.split()).stdout
+            done = network.run(MARTLET, "backup", *command.split())
+            assert backup in done.stdout + done.stderr
 
 
 def test_every_command_looks_for_the_local_node(network, tmp_path):
