@@ -15,8 +15,8 @@ public enum BackupLimits {
     /// Partitions that are copied at once, and uploads in progress, on a node with enough memory.
     public static let parallelTransfers = 4
 
-    /// What one transfer holds: a fetch, and a chunk that is joined, sealed and uploaded, or read ahead.
-    public static let transferBytes = Int(fetchBytes) + 4 * chunkBytes
+    /// What one transfer holds: a chunk, the next one with its copies for encryption, and records under way.
+    public static let transferBytes = 6 * chunkBytes
 
     /// Chunks of one partition or keyspace that are downloaded before they are needed.
     static let readAhead = 2

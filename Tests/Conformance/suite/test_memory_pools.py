@@ -41,7 +41,7 @@ from test_working_memory import KEYS, LARGE, expanding_batch, get, get_and_write
 MARGIN = 1.15
 OFFSET_FETCH, FIND_COORDINATOR, DELETE_GROUPS = 9, 10, 42
 NOT_COORDINATOR, MESSAGE_TOO_LARGE = 16, 10
-LZ4, ZSTD = 3, 4
+GZIP, LZ4 = 1, 3
 GROUP_BYTES = 30_000
 TOPICS = ["t", "u", "v"]
 REFUSALS = (grpc.RpcError, OSError, redis.RedisError, h2.exceptions.H2Error)
@@ -198,12 +198,12 @@ def test_a_batch_of_many_records_is_compacted_and_browsed(make_cluster):
     count, config = 1_000_000, {"max.message.bytes": str(8 * MIB), "cleanup.policy": "compact"}
     create_topic(cluster, "t", config=config | {"max.compaction.lag.ms": "1000", "segment.ms": "1000"})
     fill_keys(cluster.etcd())
-    assert produce_batch(cluster, expanding_batch(ZSTD, count, size=0)) == 0
+    assert produce_batch(cluster, expanding_batch(GZIP, count, size=0)) == 0
     for order in "oldest", "newest":
         assert api_of(cluster).get("topics/t/messages", limit=2, order=order)["items"]
     wait_until(
         lambda: (
-            produce_batch(cluster, expanding_batch(ZSTD, 1, size=0)) == 0
+            produce_batch(cluster, expanding_batch(GZIP, 1, size=0)) == 0
             and api_of(cluster).get("topics/t/messages", limit=1, order="oldest")["items"][0]["offset"] > 0
         ),
         "the compaction",

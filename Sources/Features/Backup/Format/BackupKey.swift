@@ -45,10 +45,9 @@ struct BackupKey: Sendable {
 
     /// Returns nil if the object was modified, or has another name or key.
     func open(_ stored: ByteSlice, as name: String) -> ByteSlice? {
-        guard let box = try? AES.GCM.SealedBox(combined: stored.array),
-            let plaintext = try? AES.GCM.open(box, using: key(of: name))
-        else { return nil }
-        return ByteSlice([UInt8](plaintext))
+        // The box is a copy, which is released before the next one is made.
+        let plaintext = try? AES.GCM.open(.init(combined: stored.array), using: key(of: name))
+        return plaintext.map { ByteSlice([UInt8]($0)) }
     }
 
     private func key(of name: String) -> SymmetricKey {

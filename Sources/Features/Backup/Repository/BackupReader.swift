@@ -88,7 +88,8 @@ public struct BackupReader: Sendable {
         defer { for download in downloads { download.task.cancel() } }
         while true {
             try Task.checkCancellation()
-            let depth = isStoreSlower || !sharesCluster() ? BackupLimits.readAhead : 1
+            let depth =
+                isStoreSlower || !sharesCluster() ? min(BackupLimits.readAhead, transfers) : 1
             while downloads.count < depth, let chunk = upcoming.next() {
                 let began = Runtime.now
                 let download = Runtime.task {

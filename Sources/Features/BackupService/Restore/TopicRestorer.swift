@@ -410,7 +410,9 @@ struct TopicRestorer: Sendable {
             chunks,
             sharesCluster: { activeFills.value == restorer.reader.transfers }
         ) { chunk, bytes in
-            await importer.shareWindow(among: activeFills.value)
+            // A node with fewer transfers also has a smaller window.
+            let divisor = BackupLimits.parallelTransfers / restorer.reader.transfers
+            await importer.shareWindow(among: activeFills.value * divisor)
             let batches = try partition.restoredBatches(in: bytes)
             try await importer.write(batches, upTo: chunk.end)
             restorer.job.add(bytes: bytes.count)
