@@ -36,8 +36,8 @@ public struct KafkaFrontSettings: Sendable {
     /// The node's pools, which lower these limits while other uses need the memory.
     public var pools = MemoryPools()
 
-    /// Array elements in one request, each of which takes up to a kilobyte with its answer.
-    var requestElementsMax: Int { min(Limits.elementsOfRequestMax, pools.largeWorkBytes >> 10) }
+    /// Array elements in one request, each of which takes up to 2 KiB with its answer.
+    var requestElementsMax: Int { min(Limits.elementsOfRequestMax, pools.largeWorkBytes >> 11) }
 
     /// The time between two retention checks of a node with few partitions.
     public var retentionCheckNanoseconds: UInt64 = 5_000_000_000

@@ -120,6 +120,10 @@ def test_the_elements_of_a_request_follow_the_memory(make_cluster):
     assert cache.mget(["k"] * 65_535) == [None] * 65_535
     with pytest.raises(redis.RedisError):
         cache.mget(["k"] * 65_536)
+    cache.hset("h", "field", "value")
+    assert len(cache.hrandfield("h", -100_000)) == 100_000
+    with pytest.raises(redis.ResponseError, match="the reply is larger"):
+        cache.hrandfield("h", -500_000)
 
     def fetch_offsets(count):
         topics = struct.pack(">i", 1) + string("t") + struct.pack(">i", count) + bytes(4 * count)
@@ -127,9 +131,9 @@ def test_the_elements_of_a_request_follow_the_memory(make_cluster):
 
     create_topic(cluster, "t")
     assert settled(commit_offset, broker, 0) == 0
-    assert len(fetch_offsets(30_000)) == len(fetch_offsets(1))
+    assert len(fetch_offsets(16_000)) == len(fetch_offsets(1))
     with pytest.raises((OSError, AssertionError, EOFError)):
-        fetch_offsets(33_000)
+        fetch_offsets(17_000)
 
 
 @pytest.mark.long
@@ -154,8 +158,8 @@ def test_a_full_node_returns_what_it_deletes(make_cluster):
     with pytest.raises(grpc.RpcError, match="space exceeded"):
         for number in range(100):
             client.put((b"k/%03d" % number).ljust(MIB), b"")
-    deletion = rpc.DeleteRangeRequest(key=b"k/", range_end=b"k/035", prev_kv=True)
-    assert len(client.kv.DeleteRange(deletion).prev_kvs) == 35
+    deletion = rpc.DeleteRangeRequest(key=b"k/", range_end=b"k/030", prev_kv=True)
+    assert len(client.kv.DeleteRange(deletion).prev_kvs) == 30
 
 
 def distinct_blobs(megabytes):

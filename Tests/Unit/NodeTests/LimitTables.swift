@@ -110,7 +110,7 @@ let limitTables: [String: String] = [
     OIDC key set | \(n: MartletOIDC.Limits.keysMax) keys and \(bytes: MartletOIDC.Limits.keySetBytesMax), fetched within \(s: MartletOIDC.Limits.fetchSeconds) | rejected
     """,
     "kafka-connections": """
-    array elements in a request | \(n: MartletKafkaFront.Limits.elementsOfRequestMax), or one per 4 KiB of `--memory`; fewer under long names | disconnected
+    array elements in a request | \(n: MartletKafkaFront.Limits.elementsOfRequestMax), or one per 8 KiB of `--memory`; fewer under long names | disconnected
     response | \(bytes: MartletKafkaWire.Limits.frameBytesMax) | disconnected: ask for less at a time
     unanswered requests of a connection | \(n: MartletKafkaFront.Limits.requestsInFlightMax), or \(bytes: MartletKafkaFront.Limits.unansweredBytesMax) | reading pauses
     wait for the cluster's first nodes, or a coordinator's leader | \(ns: MartletKafkaFront.Limits.deferralNanoseconds) | Metadata without a controller, or COORDINATOR_NOT_AVAILABLE

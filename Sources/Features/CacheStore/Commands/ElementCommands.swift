@@ -45,6 +45,8 @@ extension KeySlot {
         guard let table = try elements(of: type) else { return [] }
         let wanted = count < 0 ? -count : min(count, table.count)
         try store.spend(changing: wanted)
+        // Each takes this much until it is in the reply, however few elements the key has.
+        try store.requireSmallReply(wanted * 128)
         // A Fisher-Yates shuffle that records only the positions that it has swapped.
         var swapped: [Int: Int] = [:]
         let entries = (0..<wanted).map { step in
