@@ -45,14 +45,14 @@ public struct ResponseMemory {
     /// Long reads of a larger keyspace bypass the cache of values, which they would otherwise flush.
     public var cachedScanBytesMax: Int { max(service.settings.values.cacheBytes / 2, 64 << 20) }
 
-    /// Nil while other responses hold too much; a single one fits however full the node is.
+    /// Nil while the pool has no room, unless this is the only response and within the size of large work.
     public func reserve(_ byteCount: Int) -> Reservation? {
         guard let node = service.host?.ledger.responses else { return nil }
-        let pool = service.engine.context.settings.pools.requests
-        let reservation = Reservation(byteCount, in: [reserved, node], of: pool)
+        let pools = service.engine.context.settings.pools
+        let reservation = Reservation(byteCount, in: [reserved, node], of: pools.requests)
         let held = node.count
-        let isAlone = held == byteCount
-        let limit = isAlone ? reservedBytesMax : pool.limit(upTo: reservedBytesMax, held: held)
+        let bytesMin = held == byteCount ? pools.largeWorkBytes : MemoryPool.useBytesMin
+        let limit = pools.requests.limit(upTo: reservedBytesMax, atLeast: bytesMin, held: held)
         return held <= limit ? reservation : nil
     }
 }
