@@ -133,7 +133,7 @@ public final class Node: Sendable {
                 xds: host.xds,
                 directory: configuration.makeDirectory(),
                 policies: host.policies,
-                receiveBuffers: configuration.connectionBudget()
+                receiveBuffers: configuration.receiveBufferBudget
             )
             .open(startup.certificates.listeners)
             if let peer = configuration.peer { try await host.transport?.listen(on: peer) }

@@ -10,6 +10,11 @@ extension NodeConfiguration {
         SharedBudget(limit: memory.bufferBytes, in: pools.connections)
     }
 
+    /// Half of a use's cap, because what they hold is copied into the ports' own buffers.
+    var receiveBufferBudget: SharedBudget {
+        SharedBudget(limit: memory.bufferBytes / 2, in: pools.connections)
+    }
+
     var httpLimits: HTTPLimits {
         let descriptors = Descriptors.budget
         var limits = HTTPLimits()
