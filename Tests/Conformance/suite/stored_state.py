@@ -563,7 +563,7 @@ KINDS = [
         write_acl,
         lambda site: site.api.items("acls"),
         "yes kept refused named yes yes yes no yes",
-        holds="TenantRecord.acls",
+        holds="TenantRecord.sortedACLs",
     ),
     kind(
         "revocations",
