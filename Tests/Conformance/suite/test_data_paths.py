@@ -33,12 +33,12 @@ def used(unprivileged):
     return unprivileged
 
 
-def write(node):
+def write(node, size=700_000):
+    """The default is long enough for direct I/O, and for a second journal file."""
     node.start()
-    # Long enough for direct I/O, and for a second journal file.
     for key in (b"a", b"b"):
-        node.cluster.etcd().put(key, b"v" * 700_000)
-    assert node.cluster.etcd().get(b"a") == b"v" * 700_000
+        node.cluster.etcd().put(key, b"v" * size)
+    assert node.cluster.etcd().get(b"a") == b"v" * size
 
 
 def assert_kept(node):
@@ -173,7 +173,8 @@ def test_a_disk_that_is_too_small_is_named(node, shards):
 def test_the_smallest_disk_accepts_writes(node, shards):
     node.flags += ["--shards", str(shards)]
     use_small_disk(node, shards * 4)
-    write(node)
+    # Two journal files and the reserve leave about 1 MiB, and a write counts twice.
+    write(node, size=100_000)
 
 
 def test_parents_need_not_be_readable(unprivileged):
