@@ -3,11 +3,14 @@ public enum BackupLimits {
     /// A chunk ends with the first batch that reaches this size.
     public static let chunkBytes = 8 << 20
 
-    /// The same for the versions of a large keyspace, of which a job holds about seven copies at a time.
+    /// The same for a large keyspace's versions and for a catalog, of which a job holds about seven copies.
     static let runBytes = 2 << 20
 
     /// The objects of one backup, whose list is kept in memory; full chunks make that 8 TB.
     static let objectsMax = 1_000_000
+
+    /// What an object takes in the catalogs and manifests of a backup and its parent.
+    static let objectEntryBytes = 1 << 10
 
     /// The size of a stored object, which must be readable in one request.
     static let objectBytesMax = 256 << 20

@@ -213,7 +213,7 @@ public actor BackupJobs {
         job.begin("verifying", bytes: summary.bytes)
         try await runner.start(job, isScheduled: false, in: jobStore()) {
             try await reader.verify { job.add(bytes: $0) }
-            let catalog = try await reader.catalog()
+            let catalog = try await reader.catalogWithoutGroups()
             job.plan(catalog.resources)
             job.record(summary)
             for note in catalog.tenants.flatMap(\.omissions) { job.note(note) }

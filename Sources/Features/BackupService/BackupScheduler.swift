@@ -124,7 +124,7 @@ struct BackupScheduler {
         if owner.identity == nil, summary.created >= jobs.runner.startTime { return summary }
         // Topic IDs are random, and a restore assigns new ones.
         let catalog = try? await BackupReader(id, in: repository, wrapper: jobs.options.keys)
-            .catalog()
+            .catalogWithoutGroups()
         let topics =
             catalog?.tenants.flatMap(\.topics).filter { !SystemTopic.isReserved($0.name) } ?? []
         let ids = Set(topics.map(\.id))

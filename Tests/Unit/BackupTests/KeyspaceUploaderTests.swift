@@ -79,11 +79,6 @@ import Testing
         #expect((10_000..<15_000).contains(second.uploadedBytes))
     }
 
-    @Test func onlyASplitKeyspaceNeedsTheSecondFormat() async throws {
-        #expect(try await backUp(versions(0..<10), at: 1).format == 1)
-        #expect(try await backUp(versions(0..<50), at: 3).format == 2)
-    }
-
     /// These bytes are a stored format, and must stay readable.
     @Test func theSecondFormatIsPinned() throws {
         let entry: ByteSlice = """

@@ -288,11 +288,11 @@ import Testing
         var manifest = BackupManifest(
             summary: BackupSummary(cluster: "c", created: 0, isScheduled: false)
         )
-        manifest.summary.format = 3
+        manifest.summary.format = 4
         let bytes = try manifest.encoded()
         let error = #expect(throws: CLIError.self) {
             try BackupManifest(decoding: bytes, id: manifest.summary.id)
         }
-        #expect(error?.failure.hasSuffix("has format 3") == true)
+        #expect(error?.failure.hasSuffix("has format 4") == true)
     }
 }

@@ -2,7 +2,7 @@ public import FoundationEssentials
 
 /// A backup's resources, and the chunks that hold their data; it is encrypted like the chunks.
 ///
-/// The property names are the stored format. Names are relative to their tenant.
+/// The property names are the stored format, with `CatalogLine`. Names are relative to their tenant.
 public struct BackupCatalog: Codable, Sendable, Equatable {
     public var requiresAuthentication = false
 
@@ -238,9 +238,6 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         var offset: Int64
         var checksum: UInt32
     }
-
-    /// The oldest manifest format whose readers understand this catalog.
-    var format: Int { tenants.flatMap(\.keyspaces).contains { $0.isSplit == true } ? 2 : 1 }
 
     var chunks: [Chunk] {
         tenants.flatMap { tenant in

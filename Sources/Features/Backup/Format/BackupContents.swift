@@ -1,3 +1,4 @@
+internal import FoundationEssentials
 internal import MartletController
 
 /// The tenants, topics, keyspaces and durable prefixes of a backup, as the admin API shows them.
@@ -21,7 +22,12 @@ public struct BackupContents: Codable, Sendable {
 
     public init(_ reader: BackupReader) async throws {
         (id, createdMs) = (reader.manifest.summary.id, reader.manifest.summary.created)
-        for tenant in try await reader.catalog().tenants {
+        let catalog = try await reader.catalog { offsets in
+            Set(offsets.map(\.topic)).map {
+                BackupCatalog.GroupOffset(topic: $0, partition: 0, offset: 0, metadata: Data())
+            }
+        }
+        for tenant in catalog.tenants {
             items.append(Item(kind: "tenant", name: tenant.name, omitted: tenant.cutWarning))
             items += tenant.keyspacesOutsidePrefixes.map {
                 Item(

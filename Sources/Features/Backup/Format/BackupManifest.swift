@@ -7,9 +7,9 @@ public import MartletUserInput
 
 /// What can be known about a backup without its key.
 public struct BackupSummary: Codable, Sendable, Equatable {
-    static let newestFormat = 2
+    static let newestFormat = 3
 
-    var format = 1
+    var format = newestFormat
 
     /// The UTC time and a random suffix, such as `20270131-020000-9f3c01d2`.
     public var id: String

@@ -31,12 +31,47 @@ public struct BackupReader: Sendable {
     /// Whether the contents can be read; otherwise only the checksums can be verified.
     public var isUnlocked: Bool { key != nil || manifest.summary.key == nil }
 
-    public func catalog() async throws -> BackupCatalog {
-        let bytes = try await read(manifest.summary.catalog)
-        guard let catalog = BackupJSON.decode(BackupCatalog.self, from: bytes),
-            catalog.chunks.flatMap(\.objects).allSatisfy({ manifest.objects[$0] != nil })
-        else { throw CLIError.damagedBackup(id, "its catalog is invalid") }
+    /// `narrow` gets some offsets of a group at a time, and returns those that are needed, or nil for no group.
+    ///
+    /// Only groups can make a catalog large. Before format 3 it was one line, and is returned whole.
+    public func catalog(
+        narrowingGroups narrow: ([BackupCatalog.GroupOffset]) -> [BackupCatalog.GroupOffset]? = {
+            $0
+        }
+    ) async throws -> BackupCatalog {
+        let invalid = CLIError.damagedBackup(id, "its catalog is invalid")
+        let texts = try await lines(of: manifest.summary.catalog)
+        guard var catalog = BackupJSON.decode(BackupCatalog.self, from: texts.first ?? .empty)
+        else {
+            throw invalid
+        }
+        func add(_ texts: some Sequence<ByteSlice>, followsParts: Bool) async throws {
+            for text in texts {
+                var line = BackupJSON.decode(CatalogLine.self, from: text)
+                if followsParts, case .part(let name) = line {
+                    try await add(lines(of: name), followsParts: false)
+                    continue
+                }
+                if case .group(let id, let isShared, let offsets) = line {
+                    guard let needed = narrow(offsets) else { continue }
+                    line = .group(id: id, isShared: isShared, offsets: needed)
+                }
+                guard let line, catalog.add(line) else { throw invalid }
+            }
+        }
+        try await add(texts.dropFirst(), followsParts: true)
+        guard catalog.chunks.flatMap(\.objects).allSatisfy({ manifest.objects[$0] != nil }) else {
+            throw invalid
+        }
         return catalog
+    }
+
+    public func catalogWithoutGroups() async throws -> BackupCatalog {
+        try await catalog { _ in nil }
+    }
+
+    private func lines(of name: String) async throws -> [ByteSlice] {
+        try await read(name).array.split(separator: UInt8(ascii: "\n")).map { ByteSlice(Array($0)) }
     }
 
     /// The stored bytes of these chunks.

@@ -28,7 +28,8 @@ extension BackupRepository {
                 throw noLatest("\(newer.error)")
             }
             guard let (kind, name) = request.selection else { return backup.id }
-            let catalog = try await BackupReader(backup.id, in: self, wrapper: keys).catalog()
+            let catalog = try await BackupReader(backup.id, in: self, wrapper: keys)
+                .catalogWithoutGroups()
             if catalog.resources.contains("\(kind) \(name)") { return backup.id }
         }
         let whose = candidates.count < readable.count ? " of this cluster" : ""

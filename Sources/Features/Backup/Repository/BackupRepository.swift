@@ -29,6 +29,9 @@ public struct BackupRepository: Sendable {
     /// The chunks that one job may move at once.
     public let transfers: Int
 
+    /// The objects of a new backup.
+    let objectsMax: Int
+
     /// `memoryBytes` is what one job may hold, which always allows one transfer.
     public init(
         _ store: any ObjectStore,
@@ -37,6 +40,7 @@ public struct BackupRepository: Sendable {
     ) {
         self.store = store
         self.spareBytes = spareBytes
+        objectsMax = min(BackupLimits.objectsMax, memoryBytes / BackupLimits.objectEntryBytes)
         transfers = max(
             1,
             min(BackupLimits.parallelTransfers, memoryBytes / BackupLimits.transferBytes)

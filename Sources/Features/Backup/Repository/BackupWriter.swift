@@ -69,7 +69,7 @@ public actor BackupWriter {
         if let latest, !isFull, (latest.key == nil) == (wrapper == nil) {
             reader = try? await BackupReader(latest.id, in: repository, wrapper: wrapper)
         }
-        let catalog = try? await reader?.catalog()
+        let catalog = try? await reader?.catalogWithoutGroups()
         let objects = catalog == nil ? [:] : reader?.manifest.objects ?? [:]
         let unfinished = try await repository.unfinishedBackups(of: summary.owner)
         var key: BackupKey? = reader?.key
@@ -192,9 +192,9 @@ public actor BackupWriter {
         }
         try Task.checkCancellation()
         objectCount += 1
-        guard objectCount <= BackupLimits.objectsMax,
+        guard objectCount <= repository.objectsMax,
             plaintext.count < BackupLimits.objectBytesMax - 64
-        else { throw Self.tooLarge }
+        else { throw tooLarge }
         let name = "\(summary.id)/\(objectCount)"
         uploads.append(
             Runtime.task { @concurrent [key, store = repository.store, progress] in
@@ -209,22 +209,42 @@ public actor BackupWriter {
         return name
     }
 
+    /// Returns the names of the catalog's objects. They are never shared, so they are not recorded.
+    private func upload(_ catalog: BackupCatalog) async throws -> (head: String, parts: [String]) {
+        var (lines, parts) = (ByteWriter(), [String]())
+        for tenant in catalog.tenants {
+            try await tenant.forEachLine { line in
+                try lines.line(line)
+                guard lines.count >= BackupLimits.runBytes else { return }
+                parts.append(
+                    try await start(exchange(&lines, with: ByteWriter()).slice) { _, _ in }
+                )
+            }
+        }
+        var (head, text) = (catalog, ByteWriter())
+        head.tenants = []
+        try text.line(head)
+        for name in parts { try text.line(CatalogLine.part(object: name)) }
+        text.slice(lines.slice)
+        return (try await start(text.slice) { _, _ in }, parts)
+    }
+
     /// Waits for the uploads, checks that every object exists, and writes the manifest and the index.
     public func finish(
         _ catalog: BackupCatalog,
         unavailable: [UInt64] = []
     ) async throws -> BackupSummary {
-        // A catalog is never shared, so it is not recorded.
-        summary.catalog = try await start(try BackupJSON.encode(catalog)) { _, _ in }
+        let parts: [String]
+        (summary.catalog, parts) = try await upload(catalog)
         while !uploads.isEmpty { try await awaitUpload() }
         var objects: [String: BackupManifest.Object] = [:]
-        for name in catalog.chunks.flatMap(\.objects) + [summary.catalog] {
+        for name in catalog.chunks.flatMap(\.objects) + parts + [summary.catalog] {
             guard let object = uploaded[name] ?? inherited[name] else {
                 preconditionFailure("a chunk is either uploaded or inherited")
             }
             objects[name] = object
         }
-        guard objects.count <= BackupLimits.objectsMax else { throw Self.tooLarge }
+        guard objects.count <= repository.objectsMax else { throw tooLarge }
         if let name = try await repository.absent(among: objects).min() {
             throw CLIError(
                 failure: "\(BackupRepository.data)\(name) disappeared during the backup",
@@ -232,7 +252,6 @@ public actor BackupWriter {
                 fix: "exclude backups/ from the store's lifecycle rules, and take the backup again"
             )
         }
-        summary.format = catalog.format
         summary.tenants = catalog.tenants.count
         summary.keyspaces = catalog.tenants.reduce(0) { $0 + $1.keyspaces.count }
         summary.topics = catalog.tenants.reduce(0) { $0 + $1.topics.count }
@@ -290,11 +309,22 @@ public actor BackupWriter {
         fix: "set --backup-store to another disk or a bucket, or delete older backups"
     )
 
-    private static let tooLarge = CLIError(
-        failure: "the backup is too large",
-        cause: "a backup holds \(BackupLimits.objectsMax) objects, and a catalog of 256 MiB",
-        fix: "reduce the topics' retention, or mirror the cluster instead"
-    )
+    private var tooLarge: CLIError {
+        CLIError(
+            failure: "the backup is too large",
+            cause: "on this node, a backup holds \(repository.objectsMax) objects of up to 256 MiB",
+            fix: repository.objectsMax < BackupLimits.objectsMax
+                ? "raise the node's --memory, or reduce the topics' retention"
+                : "reduce the topics' retention, or mirror the cluster instead"
+        )
+    }
+}
+
+extension ByteWriter {
+    fileprivate mutating func line(_ value: some Encodable) throws {
+        slice(try BackupJSON.encode(value))
+        byte(UInt8(ascii: "\n"))
+    }
 }
 
 extension BackupRepository {

@@ -74,6 +74,13 @@ public struct RestoreRequest: Codable, Sendable, Equatable {
         return "\(kind) \(newName.map { owner + $0 } ?? name)"
     }
 
+    /// Those of a group's offsets that the restore can need; nil if it restores no groups.
+    public func selected(_ offsets: [BackupCatalog.GroupOffset]) -> [BackupCatalog.GroupOffset]? {
+        guard keyspace == nil, cachePrefix == nil else { return nil }
+        guard let name = topic.map({ TenantName.localName(of: $0) }) else { return offsets }
+        return offsets.filter { $0.topic == name }
+    }
+
     /// Whether the target's name differs from the one in the backup.
     public var isRenaming: Bool {
         guard let newName, let (_, name) = selection else { return false }

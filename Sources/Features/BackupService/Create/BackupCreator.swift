@@ -11,8 +11,8 @@ internal import MartletNodeClient
 
 /// Copies one instant of a running cluster into a `BackupWriter`.
 ///
-/// The bulk of the records comes first, then the cut, the remaining records and the keyspaces. In this
-/// order, retention and compaction have little time to remove records of the cut.
+/// The bulk of the records comes first, then the cut, the remaining records, the keyspaces and the groups.
+/// In this order, retention and compaction have little time to remove records of the cut.
 struct BackupCreator: Sendable {
     /// Thrown if a cut has found a move of the tenant's cache keys.
     private struct MoveInProgress: Error {
@@ -122,7 +122,33 @@ struct BackupCreator: Sendable {
         for (index, record) in records.enumerated() {
             try await copyKeyspaces(of: record, at: cut, into: &catalog.tenants[index])
         }
+        try await copyGroups(at: cut, into: &catalog)
         return catalog
+    }
+
+    /// They come last, so that their memory does not add to that of the transfers.
+    private mutating func copyGroups(
+        at cut: ClusterCut,
+        into catalog: inout BackupCatalog
+    ) async throws {
+        var (copier, inconsistency) = (GroupsCopier(at: cut, for: catalog), cut.inconsistency)
+        for coordinator in cut.coordinators {
+            do {
+                try await copier.copy(coordinator, into: &catalog)
+            } catch let interference as Interference {
+                let cause = "a coordinator is offline: \(interference.cause)"
+                try omissions.spoil(cut, by: .control, cause)
+                inconsistency = inconsistency ?? cause
+            }
+            cut.session.send(.discard([coordinator]))
+        }
+        copier.finish(&catalog)
+        guard let inconsistency else { return }
+        for (index, tenant) in cut.image.tenancy.tenants.enumerated()
+        where !cut.image.topics(of: tenant).isEmpty {
+            catalog.tenants[index].inconsistency = inconsistency
+            unavailable.append(GroupID.control.number)
+        }
     }
 
     /// Throws `MoveInProgress`, or leaves out the cache of a tenant whose move takes too long.
@@ -152,8 +178,6 @@ struct BackupCreator: Sendable {
             try await rethrow(error, unlessDeleted: record)
             throw Interference("tenant \(record.name) was deleted during the copy")
         }
-        tenant.inconsistency = cut.inconsistency
-        if cut.inconsistency != nil { unavailable.append(GroupID.control.number) }
         let copied = Set(tenant.topics.map(\.id))
         for topic in cut.image.topics(of: record) where !copied.contains(topic.id.text) {
             omit("topic \(topic.name)", topic.firstGroup, from: &tenant)

@@ -84,7 +84,7 @@ struct TopicsCopier: Sendable {
         }
     }
 
-    /// Copies the rest, and enters the topics and their groups in `contents`.
+    /// Copies the rest, and enters the topics in `contents`.
     ///
     /// - Throws: `Interference` if records are gone, so that another cut is needed.
     func finish(at cut: ClusterCut, into contents: inout BackupCatalog.Tenant) async throws {
@@ -103,14 +103,11 @@ struct TopicsCopier: Sendable {
         where latest.topics[key: topic.name]?.id != topic.id {
             try omissions.spoil(cut, by: topic.firstGroup, "it was deleted during the copy")
         }
-        let records = omissions.remainingTopics(of: tenant, in: cut.image)
-        contents.topics = records.map { record in
+        contents.topics = omissions.remainingTopics(of: tenant, in: cut.image).map { record in
             var topic = describe(record)
             topic.partitions = record.partitions.compactMap { partitions[$0.group] ?? nil }
             return topic
         }
-        contents.groups = cut.coordinators.groups(of: tenant, in: contents.topics, records)
-        contents.shareGroups = shareGroups(in: records, at: cut)
     }
 
     /// Nil if the partition's topic is given up.
@@ -121,11 +118,10 @@ struct TopicsCopier: Sendable {
         }
         var cause = "it lost records during the copy"
         do {
-            let committing = cut.coordinators.committing
             var partition = try await item.copier.finish(
                 from: item.source,
                 end: state.end,
-                committing: committing
+                committing: cut.decisions.mapValues(\.time)
             )
             partition?.date(by: state.timeline, compactedEnd: state.compactedEnd)
             if let partition { return partition }
@@ -246,34 +242,6 @@ struct TopicsCopier: Sendable {
             job.note("topic \(record.name) is a mirror's copy, and may lack records of its source")
         }
         return topic
-    }
-
-    /// Nil if there are none.
-    private func shareGroups(in topics: [TopicRecord], at cut: ClusterCut) -> [BackupCatalog.Group]?
-    {
-        var offsets: [ByteSlice: [BackupCatalog.GroupOffset]] = [:]
-        for topic in topics {
-            for (index, partition) in topic.partitions.enumerated() {
-                for (stored, start) in cut.partitions[partition.group]?.shareOffsets ?? [] {
-                    // A topic that returns from the trash has the progress of groups deleted meanwhile.
-                    guard cut.coordinators.shareGroups.contains(stored),
-                        let id = tenant.id.localID(of: stored)
-                    else { continue }
-                    offsets[id, default: []].append(
-                        BackupCatalog.GroupOffset(
-                            topic: TenantName.localName(of: topic.name),
-                            partition: Int32(index),
-                            offset: start,
-                            metadata: Data()
-                        )
-                    )
-                }
-            }
-        }
-        guard !offsets.isEmpty else { return nil }
-        return offsets.sorted { $0.key < $1.key }.map {
-            BackupCatalog.Group(id: Data($0.key.array), offsets: $0.value)
-        }
     }
 }
 

@@ -35,7 +35,7 @@ struct ClusterCut: Sendable {
     private enum State: Sendable {
         case keyspace(KeyspaceAtCut)
         case partition(PartitionAtCut)
-        case coordinator(CoordinatorState)
+        case coordinator(CoordinatorAtCut)
         case missing(String)
     }
 
@@ -43,7 +43,8 @@ struct ClusterCut: Sendable {
     let image: MetadataImage
     private(set) var keyspaces: [GroupID: KeyspaceAtCut] = [:]
     private(set) var partitions: [GroupID: PartitionAtCut] = [:]
-    private(set) var coordinators = CoordinatorsAtCut([])
+    private(set) var coordinators: [GroupID] = []
+    private(set) var decisions: [ProducerID: CoordinatorAtCut.Decision] = [:]
 
     /// Why some of the coordinators are missing; nil if none is.
     private(set) var inconsistency: String?
@@ -126,18 +127,20 @@ struct ClusterCut: Sendable {
         let states = try await parts.concurrentMap(limit: Self.parallelRequests) {
             try await Self.state(of: $0, in: session)
         }
-        var found: [CoordinatorState] = []
         for (part, state) in zip(parts, states) {
             switch state {
             case .keyspace(let keyspace): keyspaces[part.group] = keyspace
             case .partition(let partition): partitions[part.group] = partition
-            case .coordinator(let coordinator): found.append(coordinator)
+            case .coordinator(let coordinator):
+                coordinators.append(part.group)
+                for decision in coordinator.decisions {
+                    decisions[decision.marker.producer] = decision
+                }
             case .missing(let reason):
                 missing.append((part, reason))
                 if case .coordinator = part.kind { inconsistency = inconsistency ?? reason }
             }
         }
-        coordinators = CoordinatorsAtCut(found)
     }
 
     private static func state(of part: Part, in session: CutSession) async throws -> State {
@@ -146,12 +149,7 @@ struct ClusterCut: Sendable {
             case .keyspace(let role):
                 return .keyspace(try await session.describe(part.group, as: role))
             case .partition: return .partition(try await session.describe(part.group))
-            case .coordinator:
-                var assembler = CoordinatorAssembler()
-                try await session.read(part.group, within: .seconds(5)) {
-                    try assembler.receive($0)
-                }
-                return assembler.state.map(State.coordinator) ?? .missing("a coordinator is empty")
+            case .coordinator: return .coordinator(try await session.describe(part.group))
             }
         } catch let failure as Interference {
             switch part.kind {

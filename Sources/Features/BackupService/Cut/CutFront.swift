@@ -183,16 +183,23 @@ public final class CutFront: ProtocolFront {
         switch state(of: group, in: cut, reply: reply) {
         case .partition(let partition): reply(Response(partition))
         case .keyspace(let keyspace, let isImporting):
-            let number = replies.add(reply)
-            let ticket = router.offload(to: context.readers) {
+            offload(reply) {
                 KeyspaceAtCut(keyspace, isImporting: isImporting, as: role).map { Response($0) }
-            } completion: { (front: CutFront, response: Response?) in
-                front.replies.take(number)?(response ?? Self.unreadable)
             }
-            if ticket == nil { replies.take(number)?(.pending) }
-        case .coordinator, .other: reply(.failed("it is neither a keyspace nor a partition"))
+        case .coordinator(let state): offload(reply) { Response(CoordinatorAtCut(state)) }
+        case .other: reply(.failed("it has no data for a backup"))
         case nil: break
         }
+    }
+
+    /// `respond` returns nil if a value is unreadable.
+    private func offload(_ reply: @escaping Reply, _ respond: @escaping @Sendable () -> Response?) {
+        let number = replies.add(reply)
+        let ticket = router.offload(to: context.readers, respond) {
+            (front: CutFront, response: Response?) in
+            front.replies.take(number)?(response ?? Self.unreadable)
+        }
+        if ticket == nil { replies.take(number)?(.pending) }
     }
 
     private func read(

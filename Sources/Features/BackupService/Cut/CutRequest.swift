@@ -16,10 +16,10 @@ struct CutRequest: PeerRequest, Sendable, Equatable {
         /// Ends the hold; the response is a `CutReport`.
         case release
 
-        /// The response is a `PartitionAtCut` or a `KeyspaceAtCut`.
+        /// The response is a `PartitionAtCut`, a `KeyspaceAtCut` or a `CoordinatorAtCut`.
         case describe(GroupID, KeyspaceAtCut.Role)
 
-        /// The next block of a keyspace's file or a coordinator's snapshot, or the last one again.
+        /// The next block of a keyspace's file or of a coordinator's length-prefixed chunks, or the last again.
         ///
         /// The block after the end is empty. Only block 0 needs `committed`, the transactions with which a
         /// durable partition is settled; it is nil for other groups.

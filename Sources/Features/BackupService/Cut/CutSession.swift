@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
+internal import MartletCoordinators
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
@@ -126,6 +127,17 @@ struct CutSession: Sendable {
             if bytes.isEmpty { return }
             try await receive(bytes)
         }
+    }
+
+    /// - Throws: `Interference` if the state is lost.
+    func state(ofCoordinator group: GroupID) async throws -> CoordinatorState {
+        var assembler = CoordinatorAssembler()
+        try await read(group, within: .seconds(5)) { block in
+            var reader = ByteReader(block)
+            while !reader.isAtEnd { try assembler.receive(reader.lengthPrefixed()) }
+        }
+        guard let state = assembler.state else { throw Interference("it is empty") }
+        return state
     }
 
     private func perform(

@@ -30,6 +30,58 @@ enum GroupAtCut: Sendable {
     }
 }
 
+/// What a backup must know of a coordinator before it copies the records after the bulk.
+struct CoordinatorAtCut: PeerPayload, Sendable {
+    /// A transaction whose commit is decided, with that time in milliseconds since 1970.
+    typealias Decision = (marker: OffsetsMarker, time: Int64)
+
+    private(set) var decisions: [Decision] = []
+
+    init(_ state: CoordinatorState) {
+        for id in state.transactionalIDs {
+            guard let record = state.transaction(id), record.phase == .prepareCommit else {
+                continue
+            }
+            add(record.producer, record.epoch, record.stamp, at: record.decidedAt ?? 0)
+        }
+    }
+
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        while !reader.isAtEnd {
+            try add(
+                ProducerID(reader.integer()),
+                ProducerEpoch(reader.integer()),
+                TransactionStamp(reader.integer()),
+                at: reader.integer()
+            )
+        }
+    }
+
+    func write(to writer: inout ByteWriter) {
+        for (marker, time) in decisions {
+            writer.integer(marker.producer.number)
+            writer.integer(marker.epoch.number)
+            writer.integer(marker.stamp.number)
+            writer.integer(time)
+        }
+    }
+
+    private mutating func add(
+        _ producer: ProducerID,
+        _ epoch: ProducerEpoch,
+        _ stamp: TransactionStamp,
+        at time: Int64
+    ) {
+        let marker = OffsetsMarker(
+            producer: producer,
+            epoch: epoch,
+            isCommitted: true,
+            stamp: stamp
+        )
+        decisions.append((marker, time))
+    }
+}
+
 /// What a backup needs of a partition besides its records, which it fetches.
 struct PartitionAtCut: PeerPayload, Sendable {
     var end: Int64
@@ -152,7 +204,11 @@ enum GroupExport: Sendable {
             }
         case .coordinator(var chunks):
             defer { self = .coordinator(chunks) }
-            return chunks.next() ?? .empty
+            var block = ByteWriter()
+            while block.count < Self.blockBytes, let chunk = chunks.next() {
+                block.lengthPrefixed(chunk)
+            }
+            return block.slice
         }
     }
 }

@@ -30,7 +30,7 @@ struct Restorer: Sendable {
 
     func run() async throws {
         defer { report.publish(to: job) }
-        let catalog = try await reader.catalog()
+        let catalog = try await reader.catalog(narrowingGroups: request.selected)
         var preflight = try RestorePreflight(self, catalog, try await cluster.metadata())
         try await preflight.run()
         let plan = preflight.plan
