@@ -52,10 +52,16 @@ public final class CacheNode: Sendable {
 
         public init() {}
 
-        /// Caps the limits on one request, reply or transaction of a small node; the largest value still fits.
-        var unitBytesMax: Int {
+        /// The limit on one reply, which any stored value fits.
+        var replyBytesMax: Int {
             min(Batch.replyBytesMax, max(Store.valueBytesMax + (1 << 20), nodeBytes / 8))
         }
+
+        /// Caps a request, a transaction and a new string, each of which is held about seven times on its way.
+        var inputBytesMax: Int { min(Batch.replyBytesMax, nodeBytes / 16 + (1 << 20)) }
+
+        /// No request carries more, so only what a command generates can exceed it on a small node.
+        var stringBytesMax: Int { min(Store.valueBytesMax, inputBytesMax) }
 
         /// Each argument of a command takes up to 512 bytes while it runs.
         var argumentsMax: Int {
@@ -70,9 +76,8 @@ public final class CacheNode: Sendable {
 
     let settings: Settings
 
-    /// See `Settings.unitBytesMax`.
-    let unitBytesMax: Int
-    let argumentsMax: Int
+    /// See `Settings.inputBytesMax`.
+    let inputBytesMax: Int
     let now: @Sendable () -> Moment
     let state: StripedLock
     let buffers: SharedBudget
@@ -118,7 +123,7 @@ public final class CacheNode: Sendable {
         now: @escaping @Sendable () -> Moment
     ) {
         self.settings = settings
-        (unitBytesMax, argumentsMax) = (settings.unitBytesMax, settings.argumentsMax)
+        inputBytesMax = settings.inputBytesMax
         self.now = now
         self.longRounds = longRounds
         traffic = (0..<settings.shardCount).map { _ in Traffic(startedAt: now().instant) }
@@ -135,7 +140,9 @@ public final class CacheNode: Sendable {
             policy: policy,
             stripeCount: settings.stripeCount
         )
-        store.replyBytesMax = settings.unitBytesMax
+        (store.replyBytesMax, store.stringBytesMax) = (
+            settings.replyBytesMax, settings.stringBytesMax
+        )
         store.serve(audience)
         storedBytes = store.usageReader
         state = StripedLock(

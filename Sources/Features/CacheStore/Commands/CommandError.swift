@@ -35,9 +35,10 @@ public struct CommandError: Error, Sendable, Equatable {
     static let wrongType = CommandError(
         "WRONGTYPE Operation against a key holding the wrong kind of value"
     )
-    static let stringTooLarge = CommandError(
-        "ERR string exceeds maximum allowed size (\(Store.valueBytesMax) bytes)"
-    )
+
+    static func stringTooLarge(_ limit: Int) -> CommandError {
+        CommandError("ERR string exceeds maximum allowed size (\(limit) bytes)")
+    }
 
     static func entryTooLarge(limit: Int) -> CommandError {
         CommandError("OOM the key and its value would be larger than \(limit) bytes")

@@ -139,7 +139,9 @@ extension Request {
     public func checkSizes(hasValues: Bool) throws(CommandError) {
         for index in stride(from: 1, to: count, by: hasValues ? 2 : 1) {
             guard self[index].count <= CacheKey.bytesMax else { throw .keyTooLarge }
-            if hasValues, self[index + 1].count > Store.valueBytesMax { throw .stringTooLarge }
+            if hasValues, self[index + 1].count > Store.valueBytesMax {
+                throw .stringTooLarge(Store.valueBytesMax)
+            }
         }
     }
 }

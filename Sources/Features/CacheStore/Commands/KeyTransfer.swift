@@ -37,14 +37,14 @@ extension KeySlot {
 
     /// Replaces the key, or removes it if no element is left that has not expired.
     ///
-    /// Unless it `isBounded`, a collection may be larger than commands can make one.
+    /// Unless it `isBounded`, a value may be larger than commands can make one.
     mutating func replace(
         with contents: KeyContents,
         expiresAt: Int64 = 0,
         isBounded: Bool = true
     ) throws(CommandError) {
         if case .string(let value) = contents {
-            try requireRoom(forString: value.count)
+            try isBounded ? requireRoom(forString: value.count) : requireRoom(value.count)
             return set(value, expiresAt: expiresAt)
         }
         let container = try container(with: contents)

@@ -112,6 +112,7 @@ extension CompoundCommand {
     ) throws(CommandError) -> [ByteSlice] {
         let depth = Int.bitWidth - elements.count.leadingZeroBitCount
         var items: [(number: Double, text: ByteSlice, element: ByteSlice)] = []
+        items.reserveCapacity(elements.count)
         for element in elements {
             let weight = try value(at: pattern, for: element)
             try store.spend(bytes: depth * (64 + element.count + (weight?.count ?? 0)))
@@ -125,7 +126,8 @@ extension CompoundCommand {
                 items.append((number, .empty, element))
             }
         }
-        return items.sorted { $0 < $1 }.map(\.element)
+        items.sort { $0 < $1 }
+        return items.map(\.element)
     }
 
     /// Nil if the key or field is absent, or the key has another type.

@@ -269,7 +269,7 @@ extension Store {
         let request = operation.request
         guard operation.command == .setrange, let offset = request[2].integer, !request[3].isEmpty
         else { return 0 }
-        let room = min(Self.valueBytesMax, entryBytesMax - request[1].count) - request[3].count
+        let room = min(stringBytesMax, entryBytesMax - request[1].count) - request[3].count
         return offset > 0 && offset <= room ? Int(offset) : 0
     }
 

@@ -71,7 +71,7 @@ struct KeySlot {
 
     /// Throws unless a string of this size may be stored.
     func requireRoom(forString count: Int) throws(CommandError) {
-        guard count <= Store.valueBytesMax else { throw .stringTooLarge }
+        guard count <= store.stringBytesMax else { throw .stringTooLarge(store.stringBytesMax) }
         try requireRoom(count)
     }
 

@@ -70,6 +70,9 @@ public final class Store {
     /// The reply of one command or transaction, and what a payload of `RESTORE` may expand to.
     public var replyBytesMax = Batch.replyBytesMax
 
+    /// The size of a new string or element; stored ones can have up to `valueBytesMax`.
+    public var stringBytesMax = valueBytesMax
+
     /// The keys, values and indexes, including dropped tables that are not freed yet.
     public var usedBytes: Int { memory.usedBytes }
 
@@ -161,7 +164,8 @@ public final class Store {
     /// Returns a view of the same keys for another thread.
     public func makeView() -> Store {
         let view = Store(stripes, memory, limitBytes, entryBytesMax, policy.fork())
-        (view.audience, view.replyBytesMax) = (audience, replyBytesMax)
+        view.audience = audience
+        (view.replyBytesMax, view.stringBytesMax) = (replyBytesMax, stringBytesMax)
         return view
     }
 

@@ -88,7 +88,8 @@ final class PartitionHost {
             seed: context.random.next()
         )
         (round.audience, round.recordsHistory) = (node.audience, true)
-        round.replyBytesMax = node.unitBytesMax
+        round.replyBytesMax = node.settings.replyBytesMax
+        round.stringBytesMax = node.settings.stringBytesMax
         return round
     }
 

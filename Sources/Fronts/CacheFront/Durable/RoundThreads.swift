@@ -55,12 +55,16 @@ final class RoundThreads {
         round.scripts = node.offShardScripts
         gate.submit(for: holder) { [round, node, post = router.poster] in
             let ticket = threads.submit(.continuation) {
-                let start = node.now().instant
-                let outcome =
-                    pool == .readers
-                    ? round.run(on: keyspace, mayTakeLong: false)
-                    : round.runLong(on: keyspace, within: node.longRoundMemory)
-                node.chargeTime(since: start, to: round.tenant)
+                let run = { (stepsMax: Int) -> PartitionRound.Outcome? in
+                    let start = node.now().instant
+                    defer { node.chargeTime(since: start, to: round.tenant) }
+                    return round.run(
+                        on: keyspace,
+                        mayTakeLong: pool != .readers,
+                        stepsMax: stepsMax
+                    )
+                }
+                let outcome = pool == .readers ? run(.max) : node.longRoundMemory.runLong(run)
                 post { $0.durable.threads.completions.take(number)?(outcome) }
             }
             return ticket != nil
@@ -68,20 +72,20 @@ final class RoundThreads {
     }
 }
 
-extension PartitionRound {
+extension WorkGate {
     private struct NeedsMemory: Error {}
 
     /// What a step of a long round takes of the gate's limit, which is half of the memory that it holds.
     private static let stepBytes = 128
     private static let bytesMax = 1 << 30
 
-    /// Runs beside other rounds while the node has room for its rows, and otherwise alone.
-    fileprivate func runLong(on keyspace: Keyspace, within gate: WorkGate) -> Outcome? {
-        try? gate.run(upTo: Self.bytesMax) { (limit) throws(NeedsMemory) in
+    /// Runs a round beside others while the node has room for its rows, and otherwise alone.
+    fileprivate func runLong(
+        _ round: (_ stepsMax: Int) -> PartitionRound.Outcome?
+    ) -> PartitionRound.Outcome? {
+        try? run(upTo: Self.bytesMax) { (limit) throws(NeedsMemory) in
             let stepsMax = limit < Self.bytesMax ? limit / Self.stepBytes : .max
-            guard let outcome = run(on: keyspace, mayTakeLong: true, stepsMax: stepsMax) else {
-                throw NeedsMemory()
-            }
+            guard let outcome = round(stepsMax) else { throw NeedsMemory() }
             return outcome
         } isTooLarge: { _ in
             true

@@ -126,7 +126,8 @@ struct ServerInfo {
         storage + [
             ("databases", String(CacheKey.databaseCount)), ("save", ""), ("timeout", "0"),
             ("notify-keyspace-events", ""), ("cluster-enabled", "no"),
-            ("proto-max-bulk-len", String(Store.valueBytesMax)), ("slowlog-log-slower-than", "-1"),
+            ("proto-max-bulk-len", String(node.settings.stringBytesMax)),
+            ("slowlog-log-slower-than", "-1"),
             ("latency-monitor-threshold", "0"), ("latency-tracking", "no"),
         ]
     }

@@ -147,7 +147,7 @@ struct Listing {
                 of: batch.tenant,
                 layout: routing.rules.layout.number,
                 allowance: batch.allowance,
-                replyBytesMax: front.node.unitBytesMax
+                replyBytesMax: front.node.settings.replyBytesMax
             )
         ) { outcome in
             guard case .replies(let replies) = outcome else { return completion(outcome) }
@@ -180,7 +180,8 @@ struct Listing {
     private func answer(_ completion: Completion, _ write: (inout RESPWriter) -> Void) {
         let reply = RESPWriter.encode(batch.version, write)
         completion(
-            reply.count > front.node.unitBytesMax ? .failed(.replyTooLarge) : .replies([reply])
+            reply.count > front.node.settings.replyBytesMax
+                ? .failed(.replyTooLarge) : .replies([reply])
         )
     }
 }

@@ -77,6 +77,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
     public init(_ front: CacheFront, listener: CacheListener) {
         self.front = front
         self.listener = listener
+        parser.argumentsMax = front.node.settings.argumentsMax
     }
 
     var access: SessionAccess? { interpreter?.access }
@@ -96,7 +97,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
         // Only reading shows that a blocked client has left.
         return (unsentBytes > 0 || interpreter.isBlocked) && interpreter.isAdmitted
             && !claim.isExhausted
-            && backlog < min(Limits.blockedBacklogBytes, front.node.unitBytesMax)
+            && backlog < min(Limits.blockedBacklogBytes, front.node.settings.replyBytesMax)
     }
 
     /// Whether nothing else keeps the session from proceeding.
@@ -273,8 +274,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
     private func next(_ interpreter: Interpreter) -> Interpreter.Progress {
         parser.requestBytesMax =
             interpreter.isAdmitted
-            ? min(Limits.requestBytes, front.node.unitBytesMax) : Limits.anonymousRequestBytes
-        parser.argumentsMax = front.node.argumentsMax
+            ? min(Limits.requestBytes, front.node.inputBytesMax) : Limits.anonymousRequestBytes
         do throws(ProtocolError) {
             guard !front.isShuttingDown, try parser.parse() else {
                 return interpreter.sealRound() ? .proceeded : .needsInput

@@ -453,7 +453,7 @@ final class Interpreter {
 
     private func enqueue(_ add: (Round) -> Void) throws(CommandError) {
         if let queue = transaction.queue {
-            guard !queue.isFull, queue.requestBytes < node.unitBytesMax,
+            guard !queue.isFull, queue.requestBytes < node.inputBytesMax,
                 queue.heldBytes < node.settings.nodeBytes / 4
             else { throw CommandError("ERR the transaction is too large") }
             add(queue)

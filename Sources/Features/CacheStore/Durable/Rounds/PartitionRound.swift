@@ -119,6 +119,7 @@ public struct PartitionRound: Sendable {
     /// Makes a unit count as long much sooner.
     public var isBrief = false
     public var replyBytesMax = Batch.replyBytesMax
+    public var stringBytesMax = Store.valueBytesMax
     public var audience: Audience?
     public var scripts: ScriptEngine
     public let tenant: TenantID
@@ -156,7 +157,8 @@ public struct PartitionRound: Sendable {
         )
         let keys = DurableKeys(rows, of: tenant, now: now, seed: seed)
         (rows.isReadOnly, keys.audience) = (isReadOnly, audience)
-        (rows.replyBytesMax, rows.roundStepsMax) = (replyBytesMax, stepsMax)
+        (rows.replyBytesMax, rows.stringBytesMax) = (replyBytesMax, stringBytesMax)
+        rows.roundStepsMax = stepsMax
         if isBrief { rows.shortStepsMax = RowSet.stepsOnShardMax / 32 }
         let scope = DurableScope(keys, versions: memory.versions, byteCount: keyspace.byteCount)
         var runner = JobRunner(in: keys, scope: scope, scripts: scripts)

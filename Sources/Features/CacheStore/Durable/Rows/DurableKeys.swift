@@ -57,7 +57,7 @@ final class DurableKeys {
         let policy = EvictionPolicy(.lru, seed: seed)
         let store = Store(limitBytes: .max, policy: policy, isPartitioned: false)
         (store.audience, store.rows, scratch) = (audience, rows, store)
-        store.replyBytesMax = rows.replyBytesMax
+        (store.replyBytesMax, store.stringBytesMax) = (rows.replyBytesMax, rows.stringBytesMax)
         return store
     }
 

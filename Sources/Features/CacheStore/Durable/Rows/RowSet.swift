@@ -46,6 +46,7 @@ final class RowSet {
 
     /// As in a `Store`; a unit may read twice as much in names and values, each of which may be a copy.
     var replyBytesMax = Batch.replyBytesMax
+    var stringBytesMax = Store.valueBytesMax
 
     /// The steps after which a unit needs a thread that may take long.
     var shortStepsMax = stepsOnShardMax
