@@ -1,3 +1,4 @@
+internal import MartletController
 public import MartletCoordinators
 public import MartletGroups
 
@@ -47,4 +48,11 @@ public struct KafkaFrontSettings: Sendable {
     public var transactions = TransactionSettings()
 
     public init() {}
+}
+
+extension KafkaFrontSettings {
+    /// What a holder can buffer on a node that is full: connections leave half free, and so does a tenant.
+    func produceBytesMax(for holder: BudgetHolder) -> Int {
+        bufferBytesMax / (holder == .soleTenant ? 2 : 4)
+    }
 }

@@ -50,6 +50,35 @@ import Testing
         try (head + [7]).withUnsafeBytes { try frames.receive($0) { _ in } }
         #expect(frames.heldBytes >= length)
     }
+
+    @Test(arguments: [3, 8, 9, 13] as [Int16], [1, 7, 1_000, 1 << 20])
+    func aProduceRequestThatIsTooLargeLosesItsRecords(version: Int16, step: Int) throws {
+        func frame(_ large: ByteSlice) -> [UInt8] {
+            let topics = [[large, "small"], [], [.empty, large]].map { (batches: [ByteSlice]) in
+                let partitions = batches.map {
+                    ProduceRequest.Partition(index: 1, records: RecordsPayload([$0]))
+                }
+                return ProduceRequest.Topic(name: "t", partitions: partitions)
+            }
+            var writer = KafkaWriter()
+            writer.request(
+                ProduceRequest(transactionalID: "id", acks: -1, topics: topics),
+                KafkaRequestHeader(api: .produce, version: version, correlationID: 1, clientID: "c")
+            )
+            return writer.joined().array
+        }
+        let (whole, small) = (frame(ByteSlice([UInt8](repeating: 7, count: 9_000))), frame("fits"))
+        let bytes = whole + small + whole
+        var (frames, found) = (RequestFrames(), [[UInt8]]())
+        frames.produceBytesMax = 10_000
+        for start in stride(from: 0, to: bytes.count, by: step) {
+            try bytes[start...].prefix(step).withUnsafeBytes {
+                try frames.receive($0) { found.append($0.array) }
+            }
+        }
+        let skimmed = frame(ProduceSkimmer.marker)
+        #expect(found == [skimmed, small, skimmed].map { Array($0.dropFirst(4)) })
+    }
 }
 
 @Suite struct ReplyQueueTests {

@@ -149,6 +149,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         var frames = RequestFrames()
         swap(&frames, &self.frames)
         frames.bytesMax = needsLogin ? limits.loginBytes : limits.requestBytes
+        frames.produceBytesMax = context.shared.settings.produceBytesMax(for: holder)
         do throws(RequestFrames.BadLength) {
             try frames.receive(bytes) { accept(.frame($0), arrivedAt: now) }
         } catch {

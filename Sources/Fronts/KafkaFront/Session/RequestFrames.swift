@@ -7,12 +7,16 @@ struct RequestFrames {
     private var head: [UInt8] = []
     private var body: [UInt8] = []
     private var wanted = 0
+    private var skimmer: ProduceSkimmer?
 
     /// The longest complete request so far; up to this size the buffer is reserved at once, not grown.
     private var provenBytes = Limits.reservedRequestBytesMax
 
     /// The largest valid request.
     var bytesMax = ConnectionLimits.builtIn.requestBytes
+
+    /// The largest Produce request that keeps its records.
+    var produceBytesMax = Int.max
 
     /// The memory held for the incomplete request.
     var heldBytes: Int { head.count + body.capacity }
@@ -32,17 +36,31 @@ struct RequestFrames {
             if wanted == 0 {
                 try readHead(&rest)
             } else {
-                let count = min(wanted - body.count, rest.count)
-                body.append(contentsOf: rest.prefix(count))
-                rest = rest.dropFirst(count)
+                readBody(&rest)
             }
-            guard wanted > 0, body.count == wanted else { continue }
+            guard wanted > 0, body.count == wanted, skimmer?.awaitedCount ?? 0 == 0 else {
+                continue
+            }
             provenBytes = max(provenBytes, wanted)
             let request = ByteSlice(body)
             body = []
-            wanted = 0
+            (wanted, skimmer) = (0, nil)
             take(request)
         }
+    }
+
+    private mutating func readBody(_ rest: inout Slice<UnsafeRawBufferPointer>) {
+        let dropped = min(skimmer?.awaitedCount ?? 0, rest.count)
+        skimmer?.awaitedCount -= dropped
+        rest = rest.dropFirst(dropped)
+        let count = min(wanted - body.count, rest.count)
+        // Doubling would take up to twice the request.
+        if body.count + count > body.capacity {
+            body.reserveCapacity(min(wanted, 2 * (body.count + count)))
+        }
+        body.append(contentsOf: rest.prefix(count))
+        rest = rest.dropFirst(count)
+        wanted -= skimmer?.skim(&body, of: wanted) ?? 0
     }
 
     private mutating func readHead(_ rest: inout Slice<UnsafeRawBufferPointer>) throws(BadLength) {
@@ -56,6 +74,7 @@ struct RequestFrames {
             throw BadLength(length: Int(length))
         }
         wanted = Int(length)
+        if wanted > produceBytesMax { skimmer = ProduceSkimmer() }
         // A client must not be able to allocate memory just by announcing a length.
         body.reserveCapacity(min(wanted, max(rest.count, provenBytes)))
     }
