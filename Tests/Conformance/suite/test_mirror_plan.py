@@ -230,6 +230,25 @@ def test_a_blocked_copy_is_recorded_until_its_fix_is_applied(make_cluster, opera
 
 
 @long
+@pytest.mark.parametrize("flags", [(), ("--keep-revisions",)])
+def test_a_copy_that_does_not_fit_says_how_to_start_again(make_cluster, operator, flags):
+    east, west = make_cluster(1), make_cluster(1, flags=["--memory", "128MiB"])
+    east.cli("keyspace", "create", "data")
+    switch, source = Switch(east, west, operator, *flags), east.etcd(keyspace="data")
+    for number in range(60):
+        source.put((b"k/%02d" % number).ljust(1 << 20), b"")
+    wait_until(lambda: "drop and purge the copy" in switch.run("status", *switch.both).stderr, "advice")
+    source.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"k/", range_end=b"k/59"))
+    source.put(b"later", b"value")
+    east.cli("keyspace", "compact", "data", "--yes")
+    west.cli("keyspace", "drop", "data", "--yes")
+    # The full node may have purged it already.
+    west.cli("trash", "purge", "data", "--yes", check=False)
+    wait_until(lambda: switch.run("status", *switch.both, "--wait=5").returncode == 0, "the new copy")
+    assert west.etcd(keyspace="data").get(b"later") == b"value"
+
+
+@long
 @pytest.mark.parametrize("flags", [(), ("--translate-offsets",)])
 def test_records_from_before_a_stricter_setting_are_copied(make_switch, flags):
     switch = make_switch(*flags)

@@ -41,6 +41,7 @@ struct KeyspaceCopier: Sendable {
                     return monitor.note(subject, "promoted, and no longer copied")
                 }
                 var cause: any Error = error.isOversizedRequest ? MirrorError.valueTooLarge : error
+                if error.failureReason == .noSpace { cause = MirrorError.targetFull(error) }
                 if let known = cause as? MirrorError { cause = known.advising(copy: targetName) }
                 let problem = CopyProblem(cause)
                 // Only once, because the write interrupts another mirror that may be healthy.

@@ -93,6 +93,14 @@ extension MirrorError {
         "a key and its value are too large for the target: raise its --max-request-bytes above the source's"
     )
 
+    /// A copy cannot shrink while it is full, since each of its writes also stores the checkpoint.
+    static func targetFull(_ error: any Error) -> MirrorError {
+        .blocked(
+            "\(explain(error)): make room on the target; or shrink and compact the source, and "
+                + "drop and purge the copy, which starts it again"
+        )
+    }
+
     static let checkpointUnreadable = MirrorError.blocked(
         "the checkpoint was changed, or is from a newer version of Martlet"
     )
