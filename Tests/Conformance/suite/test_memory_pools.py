@@ -1,6 +1,7 @@
 """All uses of memory together stay within --memory, and a node recovers from them by itself."""
 
 import itertools
+import json
 import os
 import socket
 import struct
@@ -39,7 +40,7 @@ from test_repeated_writes import ask, request
 from test_working_memory import KEYS, LARGE, expanding_batch, get, get_and_write, large, one, page, txn
 
 MARGIN = 1.15
-OFFSET_FETCH, FIND_COORDINATOR, DELETE_GROUPS = 9, 10, 42
+OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR, DELETE_GROUPS = 8, 9, 10, 42
 NOT_COORDINATOR, MESSAGE_TOO_LARGE = 16, 10
 GZIP, LZ4 = 1, 3
 GROUP_BYTES = 30_000
@@ -136,6 +137,62 @@ def test_the_elements_of_a_request_follow_the_memory(make_cluster):
         fetch_offsets(17_000)
 
 
+def test_one_value_or_batch_follows_the_memory(make_cluster):
+    cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB", "--max-request-bytes", "32MiB")
+    cache, client = cache_of(cluster.nodes[0]), cluster.etcd()
+    create_topic(cluster, "t", config={"max.message.bytes": str(32 * MIB)})
+    with cluster.raw_kafka() as connection:
+        for megabytes, error in (7, 0), (12, MESSAGE_TOO_LARGE), (60, MESSAGE_TOO_LARGE), (1, 0):
+            frame = request("Produce", acks=-1, index=0, records=expanding_batch(0, megabytes))
+            assert ask(connection, "Produce", frame)["error"] == error
+    assert len(consume(cluster, "t")) == 8
+
+    assert cache.set("k", bytes(8 * MIB))
+    for grow in lambda: cache.append("k", bytes(2 * MIB)), lambda: cache.setbit("new", 80 * MIB, 1):
+        with pytest.raises(redis.ResponseError, match=f"maximum allowed size .{9 * MIB} bytes"):
+            grow()
+    with pytest.raises(redis.RedisError):
+        cache.mset({"k": bytes(5 * MIB), "new": bytes(5 * MIB)})
+    assert (cache.strlen("k"), cache.exists("new")) == (8 * MIB, 0)
+
+    client.put(b"k", bytes(4 * MIB - 100))
+    with pytest.raises(grpc.RpcError, match="request is too large"):
+        client.put(b"k", bytes(4 * MIB + 100))
+
+
+def test_a_larger_value_of_a_node_that_had_more_memory_stays_readable(make_cluster):
+    node = start_open(make_cluster(1, start=False)).nodes[0]
+    cache_of(node).set("k", bytes(16 * MIB))
+    node.flags += ["--memory", "128MiB"]
+    node.restart()
+    assert wait_until(lambda: cache_of(node).get("k"), "the value", ignore=redis.RedisError) == bytes(
+        16 * MIB
+    )
+
+
+@pytest.mark.long
+def test_many_clients_of_the_largest_values(make_cluster):
+    node = start_open(make_cluster(1, start=False), "--memory", "128MiB").nodes[0]
+    names, size = [f"k{number}" for number in range(8)], 9 * MIB - 100
+    for name in names:
+        cache_of(node).set(name, os.urandom(size))
+    client = node.cluster.etcd()
+    fill_keys(client)
+    client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"small/0/000", range_end=b"small/0/0003"))
+    compact(client)
+    for command in ["GET"], ["STRLEN"], ["SETBIT", 1, 1], ["SET", bytes(size)], ["SETRANGE", size - 1, "x"]:
+
+        def run(name, command=command):
+            with suppress(redis.OutOfMemoryError):
+                cache_of(node).execute_command(command[0], name, *command[1:])
+            return True
+
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda name: wait_until(lambda: run(name), "a turn", 120, redis.RedisError), names))
+        print(f"peak memory {peak_mib(node)} after {command[0]}")
+        assert peak_mib(node) <= 128 * MARGIN
+
+
 @pytest.mark.long
 def test_commands_on_a_large_durable_key_take_turns(make_cluster):
     node = start_open(make_cluster(1, start=False), "--memory", "128MiB").nodes[0]
@@ -160,6 +217,16 @@ def test_a_full_node_returns_what_it_deletes(make_cluster):
             client.put((b"k/%03d" % number).ljust(MIB), b"")
     deletion = rpc.DeleteRangeRequest(key=b"k/", range_end=b"k/030", prev_kv=True)
     assert len(client.kv.DeleteRange(deletion).prev_kvs) == 30
+
+
+def test_a_response_that_a_full_node_can_never_hold_is_not_retriable(make_cluster):
+    client = make_cluster(1, flags=["--memory", "128MiB"]).etcd()
+    for number in range(46):
+        retry(lambda number=number: client.put(b"k/%03d" % number, bytes(MIB)), "a write")
+    fill_keys(client)
+    with pytest.raises(grpc.RpcError, match="use smaller ranges"):
+        client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"k/", range_end=b"k0", prev_kv=True))
+    assert client.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"k/", range_end=b"k0")).deleted == 46
 
 
 def distinct_blobs(megabytes):
@@ -229,6 +296,37 @@ def test_a_full_node_backs_up_and_restores(make_cluster):
     cluster.cli("backup", "create", timeout=300)
     cluster.cli("backup", "restore", "latest", "--topic", "t", "--as", "copy", timeout=300)
     assert Counter(message.value() for message in consume(cluster, "copy")) == dict.fromkeys(records, width)
+    print(f"peak memory {peak_mib(cluster.nodes[0])}")
+    assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("metadata_bytes", [0, 4_000])
+def test_full_coordinators_are_backed_up_and_restored(make_cluster, metadata_bytes):
+    cluster, width = make_cluster(1, start=False), 100 if metadata_bytes == 0 else 10
+    start_open(cluster, "--memory", "128MiB", *encrypt_and_back_up(cluster))
+    create_topic(cluster, "t", width)
+    produce(cluster, "t", [b"x"], partition=0)
+    broker, errors = cluster.raw_kafka(), []
+    assert settled(commit_offset, broker, 0) == 0
+    offsets = b"".join(struct.pack(">iq", n, 1) + string("m" * metadata_bytes) for n in range(width))
+    while errors.count(POLICY_VIOLATION) < 200:
+        head = string(f"g{len(errors)}") + struct.pack(">i", -1) + string("") + struct.pack(">qi", -1, 1)
+        reply = broker.call_bytes(OFFSET_COMMIT, 2, head + string("t") + struct.pack(">i", width) + offsets)
+        errors += struct.unpack(">h", reply[-2:])
+    fill_keys(cluster.etcd())
+    for _ in "first", "incremental":
+        cluster.cli("backup", "create", timeout=300)
+    contents = json.loads(cluster.cli("backup", "show", "latest", "-o", "json").stdout)
+    assert [item["groups"] for item in contents["items"] if item["name"] == "t"] == [errors.count(0) + 1]
+    print(f"peak memory {peak_mib(cluster.nodes[0])} after backups of {errors.count(0)} groups")
+    cluster.cli("topic", "delete", "t", "--yes")
+    cluster.cli("trash", "purge", "t", "--yes")
+    cluster.cli("backup", "restore", "latest", "--topic", "t", timeout=300)
+    asked = string(f"g{errors.index(0)}") + struct.pack(">i", 1) + string("t") + struct.pack(">ii", 1, 0)
+    offset, length = struct.unpack_from(">qh", broker.call_bytes(OFFSET_FETCH, 2, asked), 15)
+    assert offset > 0 and length == metadata_bytes
     print(f"peak memory {peak_mib(cluster.nodes[0])}")
     assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
 
@@ -390,6 +488,11 @@ def administer(cluster):
         wait_until(step, "an admin's request", ignore=APIError)
 
 
+def is_backed_up(cluster):
+    assert cluster.running == cluster.nodes
+    return cluster.cli("backup", "create", timeout=600, check=False).returncode == 0
+
+
 def check_acknowledged(cluster, floods):
     for node in cluster.nodes:
         client = cluster.etcd(node)
@@ -441,7 +544,7 @@ def test_all_floods_at_once(confined):
             assert floods.is_full.wait(1_200), "the keys never filled their pool"
             time.sleep(15)
             administer(cluster)
-            wait_until(lambda: cluster.cli("backup", "create", timeout=600), "a backup", 900, AssertionError)
+            wait_until(lambda: is_backed_up(cluster), "a backup", 900)
         finally:
             stop.set()
         print(*(each.result() for each in running), sep="\n")

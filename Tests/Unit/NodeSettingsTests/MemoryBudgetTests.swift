@@ -38,9 +38,16 @@ import Testing
 
     @Test func explicitSettingsWin() throws {
         let node = try configured(
-            "--memory 256MiB --record-memory-bytes 64MiB --max-request-bytes 32MiB"
+            "--memory 256MiB --record-memory-bytes 64MiB --max-request-bytes 8MiB"
         )
-        #expect(mebibytes(node.memory) == [64, 64, 32] && node.warnings.isEmpty)
+        #expect(mebibytes(node.memory) == [64, 16, 32] && node.warnings.isEmpty)
+        #expect(node.requestBytesMax == 8 << 20)
+    }
+
+    @Test func aRequestTakesAtMostAThirtySecondOfTheMemory() throws {
+        let node = try configured("--memory 256MiB --max-request-bytes 9MiB")
+        #expect(node.requestBytesMax == 8 << 20)
+        #expect(node.warnings.map(\.setting) == ["--max-request-bytes"])
     }
 
     @Test(arguments: ["--memory", "--record-memory-bytes", "--value-cache-bytes"])

@@ -33,6 +33,9 @@ public struct ResponseMemory {
     /// The most that the node's responses can reserve.
     public var reservedBytesMax: Int { service.settings.values.reservedBytesMax }
 
+    /// The most that a response can reserve however full the node is.
+    public var assuredBytes: Int { service.engine.context.settings.pools.largeWorkBytes }
+
     /// The most that a revert may write, which is also what a watch may load for one revision.
     public var revisionBytesMax: Int { service.settings.values.responseBytesMax }
 
@@ -51,7 +54,7 @@ public struct ResponseMemory {
         let pools = service.engine.context.settings.pools
         let reservation = Reservation(byteCount, in: [reserved, node], of: pools.requests)
         let held = node.count
-        let bytesMin = held == byteCount ? pools.largeWorkBytes : MemoryPool.useBytesMin
+        let bytesMin = held == byteCount ? assuredBytes : MemoryPool.useBytesMin
         let limit = pools.requests.limit(upTo: reservedBytesMax, atLeast: bytesMin, held: held)
         return held <= limit ? reservation : nil
     }

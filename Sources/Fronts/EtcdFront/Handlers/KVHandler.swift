@@ -325,7 +325,12 @@ final class KVHandler: CallHandler {
         guard let memory = calls.requireMachine(call)?.responseMemory else { return false }
         guard byteCount > memory.unreservedBytesMax else { return true }
         guard let reservation = memory.reserve(byteCount) else {
-            calls.fail(call, ErrorMapping.tooManyRequests)
+            // A retry helps only if the response fits once the others are done.
+            let status =
+                byteCount > memory.assuredBytes
+                ? ErrorMapping.responseTooLarge(byteCount, limit: memory.assuredBytes)
+                : ErrorMapping.tooManyRequests
+            calls.fail(call, status)
             return false
         }
         reservations.insert(reservation, for: call.id)

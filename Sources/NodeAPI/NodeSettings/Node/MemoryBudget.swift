@@ -55,8 +55,11 @@ public struct MemoryBudget: Sendable, Equatable {
     /// The log that a keyspace keeps before it takes a snapshot, and so replays after a crash.
     public let logBytes: Int
 
+    /// One etcd request, whose value is held about eight times on its way.
+    public var requestBytesMax: Int { totalBytes / 32 }
+
     /// etcd requests that have arrived in part.
-    public let etcdRequestBytes: Int
+    public var etcdRequestBytes: Int { min(2 * requestBytesMax, Self.bufferBytesMax) }
 
     /// Each kind of buffer or cache that is kept for clients.
     public var bufferBytes: Int { min(totalBytes / 8, Self.bufferBytesMax) }
@@ -77,13 +80,10 @@ public struct MemoryBudget: Sendable, Equatable {
     public var keyBytes: Int { KeyBudget.limitBytes(replicaCapacity: replicaCapacity) }
 
     /// `recordBytes` and `valueCacheBytes` override their shares.
-    ///
-    /// Two etcd requests of `requestBytesMax` always fit.
     public init(
         _ limit: MemoryLimit,
         recordBytes: Int? = nil,
-        valueCacheBytes: Int? = nil,
-        requestBytesMax: Int = SettingLimits.requestBytesDefault
+        valueCacheBytes: Int? = nil
     ) {
         let total = max(limit.bytes, SettingLimits.memoryBytes.lowerBound)
         (self.limit, totalBytes) = (limit, total)
@@ -92,6 +92,5 @@ public struct MemoryBudget: Sendable, Equatable {
         self.valueCacheBytes = valueCacheBytes ?? total / 8
         writtenValueBytes = valueCacheBytes ?? min(total / 8, Self.writtenValueBytesMax)
         logBytes = min(total / 8, ShardSettings().snapshotBytes)
-        etcdRequestBytes = max(min(total / 16, Self.bufferBytesMax), 2 * requestBytesMax)
     }
 }

@@ -190,11 +190,20 @@ extension Settings {
             in: SettingLimits.valueCacheBytes,
             example: "1GiB"
         )
+        let requestBytesMax = MemoryBudget(limit).requestBytesMax
+        if node.requestBytesMax > requestBytesMax {
+            node.requestBytesMax = requestBytesMax
+            let message =
+                "requests are limited to \(requestBytesMax >> 20) MiB, which is 1/32 of the node's "
+                + "memory: give it more for larger ones"
+            node.warnings.append(
+                SettingWarning(setting: Setting.requestBytes.flag, message: message)
+            )
+        }
         node.memory = MemoryBudget(
             limit,
             recordBytes: records,
-            valueCacheBytes: values,
-            requestBytesMax: node.requestBytesMax
+            valueCacheBytes: values
         )
         node.cache = try CacheSettings(self, nodeMemory: limit)
         if node.cache.memoryBytes > limit.bytes / 4 * 3 {
