@@ -24,7 +24,7 @@ final class RoundThreads {
     private let router: Router<CacheFront>
 
     /// Where there are tenants, each gets half of these limits.
-    private let readerGate = JobGate(limit: 4, limitsSoleTenant: true)
+    private let readerGate: JobGate
     private let longGate = JobGate(limit: 2)
     private var completions = ReplyTable<Completion>()
 
@@ -32,6 +32,11 @@ final class RoundThreads {
         self.context = context
         self.node = node
         self.router = router
+        // A round can hold a value of the largest size twice.
+        readerGate = JobGate(
+            limit: node.settings.nodeBytes < 256 << 20 ? 2 : 4,
+            limitsSoleTenant: true
+        )
     }
 
     func close() { completions.removeAll() }
