@@ -17,9 +17,9 @@ STORED_PROPERTY = re.compile(
 # no operation on data carries them.
 BOOKKEEPING = {
     "MetadataImage": "nodes placement members leavingMembers removed coordinators loads throttles trash"
-    " lastGroup lastBroker",
+    " lastGroup lastBroker tagged",
     "Tenancy": "byName deleted lastID version",
-    "TenantRecord": "id",
+    "TenantRecord": "id tagged",
     "TenantAccess": "",
     "SnapshotChunkKind": "controlImage partition coordinator keyspaceAlarms keyspaceImport keyspaceMirror"
     " encoded fragment",

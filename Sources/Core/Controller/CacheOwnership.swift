@@ -106,15 +106,6 @@ public struct CacheOwnership: Sendable, Equatable {
     }
 }
 
-extension MetadataImage {
-    /// A copy of the image with the cache's owners read from a snapshot.
-    public func with(cache: CacheOwnership) -> MetadataImage {
-        var image = self
-        image.cache = cache
-        return image
-    }
-}
-
 extension Controller {
     mutating func changeCache(_ change: CacheChange) -> MetadataDelta {
         if case .joined(let node) = change, image.member(node) == nil {

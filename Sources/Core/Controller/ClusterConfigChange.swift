@@ -52,15 +52,6 @@ public struct ClusterConfigChange: Sendable, Equatable {
     }
 }
 
-extension MetadataImage {
-    /// A copy of the image with the cluster settings read from a snapshot.
-    public func with(clusterSettings: [TopicSetting]) -> MetadataImage {
-        var image = self
-        image.clusterSettings = clusterSettings
-        return image
-    }
-}
-
 extension Controller {
     mutating func configureCluster(_ change: ClusterConfigChange) -> MetadataDelta {
         let settings = change.applied(to: image.clusterSettings)

@@ -37,6 +37,9 @@ public enum ClusterRecord: Sendable, Equatable {
     /// A record that places no replicas; it is rejected unless the metadata meets the conditions.
     indirect case withConditions([MetadataCondition], ClusterRecord)
 
+    /// A record with fields for what it creates or changes; a wrapper above goes outside this one.
+    indirect case withFields(TaggedFields, ClusterRecord)
+
     case memberUpdated(NodeID, peerURLs: [String])
 
     case topicCreated(TopicCreation)
@@ -116,7 +119,7 @@ extension ClusterRecord {
             .placedKeyspaceCreated, .tenancyChanged(.tenantCreated):
             true
         case .keyspaceCreated(let name): name != KeyspaceName.ofDefault
-        case .withCapacities(_, let record): record.dependsOnLiveness
+        case .withCapacities(_, let record), .withFields(_, let record): record.dependsOnLiveness
         case _: false
         }
     }
@@ -131,6 +134,8 @@ public struct MemberRecord: Sendable, Equatable {
 
     /// Gets everything, and has no vote.
     public var isLearner: Bool
+
+    public var tagged = TaggedFields()
 
     public init(id: NodeID, peerURLs: [String], isLearner: Bool = false) {
         self.id = id
@@ -187,6 +192,9 @@ public struct NodeRecord: Sendable, Equatable {
     /// What its version understands.
     public var level: FeatureLevel
 
+    /// A registration replaces them, like all else that a node says of itself.
+    public var tagged = TaggedFields()
+
     public init(
         id: NodeID,
         name: String,
@@ -234,6 +242,8 @@ public struct KeyspaceRecord: Sendable, Equatable {
 
     /// The leader that the reconciler chose while every member holds it; nil leaves that to `founders`.
     public var preferredLeader: NodeID?
+
+    public var tagged = TaggedFields()
 
     public init(name: String, group: GroupID, founders: [NodeID] = []) {
         self.name = name

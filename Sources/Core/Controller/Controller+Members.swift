@@ -14,6 +14,17 @@ extension Controller {
         return .members
     }
 
+    mutating func register(_ node: NodeRecord) -> MetadataDelta {
+        guard !image.isFounded || image.member(node.id) != nil else {
+            return .refused(.memberNotFound(node.id))
+        }
+        guard image.node(node.id)?.describesAs(node) != true else { return .unchanged }
+        guard image.nodes.count < Limits.nodesMax || image.node(node.id) != nil else {
+            return .refused(.tooManyNodes(limit: Limits.nodesMax))
+        }
+        return .node(image.register(node))
+    }
+
     mutating func add(_ member: MemberRecord) -> MetadataDelta {
         guard image.isFounded else { return .refused(.notFounded) }
         guard image.member(member.id) == nil, !image.isRemoved(member.id) else {

@@ -33,7 +33,8 @@ extension Controller {
         for credential in change.credentials { credentials.put(credential, by: \.mechanism) }
         // A user who can log in by nothing is none.
         guard !credentials.isEmpty else { return dropUser(change.name) }
-        let user = UserRecord(name: change.name, credentials: credentials)
+        var user = UserRecord(name: change.name, credentials: credentials)
+        if let present { user.tagged = present.tagged }
         image.users.put(user, seed: change.seed)
         return .user(user)
     }

@@ -52,17 +52,14 @@ public struct Controller: Sendable, Equatable {
         case .withConditions(let conditions, let record):
             return conditions.allSatisfy(image.meets)
                 ? apply(record, hints: hints) : .refused(.conditionFailed)
+        case .withFields(let fields, let record):
+            let delta = dispatch(record, hints: hints)
+            if case .refused = delta { return delta }
+            image.store(fields, of: record)
+            return delta
         case .memberRemoval(let id, let step):
             return advanceRemoval(of: id, by: step, down: hints.down)
-        case .nodeRegistered(let node):
-            guard !image.isFounded || image.member(node.id) != nil else {
-                return .refused(.memberNotFound(node.id))
-            }
-            guard image.node(node.id)?.describesAs(node) != true else { return .unchanged }
-            guard image.nodes.count < Limits.nodesMax || image.node(node.id) != nil else {
-                return .refused(.tooManyNodes(limit: Limits.nodesMax))
-            }
-            return .node(image.register(node))
+        case .nodeRegistered(let node): return register(node)
         case .keyspaceCreated(let name): return createKeyspace(name, hints: hints)
         case .keyspaceDropped(let name): return dropKeyspace(name)
         case .membersFounded(let members): return found(members)

@@ -13,6 +13,8 @@ public struct GroupConfig: Sendable, Equatable {
     /// The overrides, sorted by name once they are in a `MetadataImage`.
     public var settings: [TopicSetting]
 
+    public var tagged = TaggedFields()
+
     public init(group: ByteSlice, settings: [TopicSetting]) {
         self.group = group
         self.settings = settings
@@ -31,13 +33,6 @@ extension MetadataImage {
         guard index < groupConfigs.count, groupConfigs[index].group == group else { return [] }
         return groupConfigs[index].settings
     }
-
-    /// A copy of the image with the group settings read from a snapshot.
-    public func with(groupConfigs: [GroupConfig]) -> MetadataImage {
-        var image = self
-        image.groupConfigs = groupConfigs.sorted { $0.group < $1.group }
-        return image
-    }
 }
 
 extension Controller {
@@ -54,7 +49,10 @@ extension Controller {
         guard settings.count <= Limits.topicSettingsMax,
             !current.isEmpty || image.groupConfigs.count < Limits.groupConfigsMax
         else { return .refused(.tooManyGroupConfigs(limit: Limits.groupConfigsMax)) }
-        let config = GroupConfig(group: change.group.compacted, settings: settings)
+        var config =
+            image.groupConfigs.first { $0.group == change.group }
+            ?? GroupConfig(group: change.group.compacted, settings: [])
+        config.settings = settings
         image.groupConfigs.put(config, by: \.group)
         return .groupConfigured
     }

@@ -68,7 +68,7 @@ extension MetadataImage {
         }
     }
 
-    mutating func put(_ topic: TopicRecord) {
+    public mutating func put(_ topic: TopicRecord) {
         loads.add(topic.partitions)
         loads.remove(topicTable.put(topic)?.partitions ?? [])
     }

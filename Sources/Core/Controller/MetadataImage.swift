@@ -3,28 +3,29 @@ public import MartletModel
 /// The cluster's metadata at one index of the control group's log.
 ///
 /// Copies share their topics and keyspaces, so holding one does not make the next change expensive.
+/// Only `Controller.apply` changes the replicated image; the setters are for reading a snapshot.
 public struct MetadataImage: Sendable, Equatable {
     /// Sorted by ID.
-    public private(set) var nodes: [NodeRecord]
+    public var nodes: [NodeRecord]
 
     private(set) var keyspaceTable = KeyspaceTable()
 
     /// Nil until the first placement record.
-    public internal(set) var placement: PlacementState?
+    public var placement: PlacementState?
 
     /// Sorted by ID; none until the first leader has said who founded the cluster.
-    public internal(set) var members: [MemberRecord]
+    public var members: [MemberRecord]
 
     /// Members that are handing over their replicas before removal, sorted by ID.
-    public internal(set) var leavingMembers: [LeavingMember] = []
+    public var leavingMembers: [LeavingMember] = []
 
     /// Former members, the last removed last.
-    public internal(set) var removed: [FormerMember]
+    public var removed: [FormerMember]
 
     var topicTable = TopicTable()
 
     /// The groups of consumers' offsets and transactions; none before Kafka's clients came.
-    public internal(set) var coordinators: [ReplicatedGroup] {
+    public var coordinators: [ReplicatedGroup] {
         didSet {
             loads.remove(oldValue)
             loads.add(coordinators)
@@ -35,28 +36,31 @@ public struct MetadataImage: Sendable, Equatable {
     var loads: ReplicaLoads
 
     /// Consumer groups that override at least one setting, sorted by group ID.
-    public internal(set) var groupConfigs: [GroupConfig] = []
+    public var groupConfigs: [GroupConfig] = []
 
     /// The cluster settings that differ from the built-in defaults, sorted by name.
-    public internal(set) var clusterSettings: [TopicSetting] = []
+    public var clusterSettings: [TopicSetting] = []
 
     /// Who may log in to Kafka's port.
-    public internal(set) var users: UserTable
+    public var users: UserTable
 
-    public internal(set) var tenancy = Tenancy()
+    public var tenancy = Tenancy()
 
-    public internal(set) var cache = CacheOwnership()
+    public var cache = CacheOwnership()
 
-    public internal(set) var trash = Trash()
+    public var trash = Trash()
 
     /// Sorted by node.
-    public internal(set) var throttles: [CopyThrottle] = []
+    public var throttles: [CopyThrottle] = []
 
     /// The last group that was given, to a keyspace, a partition or a coordinator.
-    public private(set) var lastGroup: GroupID
+    public var lastGroup: GroupID
 
     /// The highest number that a node was given for Kafka's clients.
-    public private(set) var lastBroker: BrokerID
+    public var lastBroker: BrokerID
+
+    /// Those of the cluster as a whole.
+    public var tagged = TaggedFields()
 
     public init(
         nodes: [NodeRecord] = [],
@@ -81,40 +85,10 @@ public struct MetadataImage: Sendable, Equatable {
         for topic in topics { put(topic) }
     }
 
-    /// The same with other users.
-    public func with(_ users: UserTable) -> MetadataImage {
-        var image = self
-        image.users = users
-        return image
-    }
-
-    /// The same with more told of former members, and with throttles.
-    public func with(removed: [FormerMember], throttles: [CopyThrottle]) -> MetadataImage {
-        var image = self
-        image.removed = removed
-        image.throttles = throttles
-        return image
-    }
-
-    /// Returns a copy with these removals in progress.
-    public func with(leaving: [LeavingMember]) -> MetadataImage {
-        var image = self
-        image.leavingMembers = leaving
-        return image
-    }
-
-    /// Partitions and coordinators that are moving or have moved.
-    public var movedGroups: [(group: GroupID, moves: ReplicaMoves)] {
-        (topics.flatMap(\.partitions) + coordinators).filter { $0.moves != ReplicaMoves() }
-            .map { ($0.group, $0.moves) }
-    }
-
-    /// The same with what is known of moves.
-    public func with(_ moves: [GroupID: ReplicaMoves]) -> MetadataImage {
-        guard !moves.isEmpty else { return self }
-        var image = self
-        image.updatePlacedGroups { $0.moves = moves[$0.group] ?? ReplicaMoves() }
-        return image
+    /// Gives the placed groups the moves that a snapshot has for them.
+    public mutating func restore(_ moves: [GroupID: ReplicaMoves]) {
+        guard !moves.isEmpty else { return }
+        updatePlacedGroups { $0.moves = moves[$0.group] ?? $0.moves }
     }
 
     public func node(_ id: NodeID) -> NodeRecord? { nodes.first { $0.id == id } }
@@ -141,18 +115,9 @@ public struct MetadataImage: Sendable, Equatable {
         return node
     }
 
-    /// With more told of each node.
-    public func withNodes<Failure: Error>(
-        _ complete: (inout NodeRecord) throws(Failure) -> Void
-    ) throws(Failure) -> MetadataImage {
-        var image = self
-        for index in nodes.indices { try complete(&image.nodes[index]) }
-        return image
-    }
-
     mutating func forget(_ node: NodeID) { nodes.removeAll { $0.id == node } }
 
-    mutating func put(_ keyspace: KeyspaceRecord) { keyspaceTable.put(keyspace) }
+    public mutating func put(_ keyspace: KeyspaceRecord) { keyspaceTable.put(keyspace) }
 
     mutating func drop(_ keyspace: KeyspaceRecord) { keyspaceTable.remove(keyspace.name) }
 

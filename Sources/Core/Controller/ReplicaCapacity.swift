@@ -42,6 +42,7 @@ extension ClusterRecord {
             .tenancyChanged(.tenantCreated):
             true
         case .keyspaceCreated(let name): name != KeyspaceName.ofDefault
+        case .withFields(_, let record): record.isSubjectToCapacity
         case _: false
         }
     }

@@ -50,6 +50,8 @@ public struct TopicRecord: Sendable, Equatable {
     /// How often the trash has changed its name; producers may start their sequences over each time.
     public var renameCount: UInt64 = 0
 
+    public var tagged = TaggedFields()
+
     public init(
         name: String,
         id: TopicID,

@@ -75,6 +75,8 @@ public struct UserRecord: Sendable, Equatable {
     /// At least one, one a mechanism, sorted by it.
     public var credentials: [SCRAMCredential]
 
+    public var tagged = TaggedFields()
+
     public init(name: String, credentials: [SCRAMCredential]) {
         self.name = name
         self.credentials = credentials.sorted { $0.mechanism < $1.mechanism }

@@ -8,7 +8,7 @@ extension ClusterRecord {
     func mayThrottle(in image: MetadataImage) -> Bool {
         switch self {
         case .withLiveness(_, let record), .withCapacities(_, let record),
-            .withConditions(_, let record):
+            .withConditions(_, let record), .withFields(_, let record):
             record.mayThrottle(in: image)
         case .topicCreated, .partitionsAdded, .placedKeyspaceCreated,
             .tenancyChanged(.tenantCreated), .tenancyChanged(.aclsCreated):

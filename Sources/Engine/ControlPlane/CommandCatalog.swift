@@ -7,19 +7,9 @@ public struct CommandCatalog: Sendable {
 
     /// A catalog of the control group's commands.
     public init() {
-        add([
-            .registerNode, .createKeyspace, .dropKeyspace, .foundMembers, .addMember,
-            .promoteMember,
-            .removeMember, .updateMember, .createTopic, .dropTopic, .addPartitions, .configureTopic,
-            .foundCoordinators, .movePartition, .concludeMove, .wantLeaders, .changeUser, .dropUser,
-            .createPlacedTopic, .addPlacedPartitions, .throttleCopies, .advanceRemoval,
-            .withLiveness,
-            .withCapacities, .configureGroup, .configureCluster, .locateNode, .drainMember,
-            .createPlacedKeyspace, .setKeyspacePolicy, .startMoves, .chooseControlVoters,
-            .changeTenancy, .changeCache, .changeTenantAccess, .configureVoters, .changeTrash,
-            .withConditions,
-        ])
-        add([.deleteOwner, .trashTenant], since: .safeDefaults)
+        let newest: [CommandKind] = [.deleteOwner, .trashTenant]
+        add(MetadataLayouts.commands.cases.map(\.tag).filter { !newest.contains($0) })
+        add(newest, since: .safeDefaults)
     }
 
     public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel = .previousRelease) {
@@ -33,7 +23,7 @@ public struct CommandCatalog: Sendable {
     public subscript(kind: CommandKind) -> FeatureLevel? { levels[Int(kind.rawValue)] }
 }
 
-// The control group's commands; `ControlRecordCodec` maps them to `ClusterRecord`.
+// The control group's commands; `MetadataLayouts.commands` maps them to `ClusterRecord`.
 extension CommandKind {
     public static let registerNode = CommandKind(32)
     public static let createKeyspace = CommandKind(33)

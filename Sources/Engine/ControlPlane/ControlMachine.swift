@@ -23,7 +23,7 @@ final class ControlMachine: ReplicatedStateMachine {
     func apply(_ command: CommittedCommand, in replica: Replica) {
         var delta: MetadataDelta?
         // A record that does not decode is skipped, on every replica alike.
-        if let record = try? ControlRecordCodec.decode(command.header.kind, command.body) {
+        if let record = try? ClusterRecord(command.header.kind, decoding: command.body) {
             delta = controller.apply(record)
             if delta == .members { membersVersion += 1 }
             version += 1
@@ -46,8 +46,9 @@ final class ControlMachine: ReplicatedStateMachine {
     func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? {
         guard replica.isLeader, let kind = try? CommandHeader(decoding: payload).kind,
             kind == .promoteMember || kind == .registerNode,
-            let record = try? ControlRecordCodec.decode(kind, CommandHeader.body(of: payload))
+            var record = try? ClusterRecord(kind, decoding: CommandHeader.body(of: payload))
         else { return nil }
+        if case .withFields(_, let plain) = record { record = plain }
         switch record {
         case .memberPromoted(let id) where controller.image.member(id)?.isLearner == true:
             return plane.census.isReadyForPromotion(id) ? nil : .learnerNotReady
@@ -59,7 +60,7 @@ final class ControlMachine: ReplicatedStateMachine {
 
     func mayThrottle(_ payload: ByteSlice) -> Bool {
         guard let kind = try? CommandHeader(decoding: payload).kind else { return true }
-        let record = try? ControlRecordCodec.decode(kind, CommandHeader.body(of: payload))
+        let record = try? ClusterRecord(kind, decoding: CommandHeader.body(of: payload))
         return record?.mayThrottle(in: controller.image) ?? true
     }
 
@@ -68,9 +69,9 @@ final class ControlMachine: ReplicatedStateMachine {
 
 extension MetadataImage: MachineSnapshot {
     /// The image as the control group's snapshots store it.
-    public var encoded: ByteSlice { ControlRecordCodec.encode(self) }
+    public var encoded: ByteSlice { MetadataLayouts.snapshot.encode(StoredMetadata(self)) }
 
     public init(decoding bytes: ByteSlice) throws(DecodeError) {
-        self = try ControlRecordCodec.decodeImage(bytes)
+        self = try MetadataLayouts.snapshot.decode(bytes).restored()
     }
 }

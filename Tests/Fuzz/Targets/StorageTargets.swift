@@ -89,7 +89,7 @@ extension FuzzTarget {
     )
 
     /// The commands of the control group; then its image, a group's configuration and two peer notes.
-    private static let controlKinds = controlCommands.map { ControlRecordCodec.kind(of: $0) }
+    private static let controlKinds = controlCommands.map { $0.command.kind }
 
     private static let topic = TopicCreation(
         name: "orders",
@@ -184,10 +184,10 @@ extension FuzzTarget {
             learners: [ReplicaID(3)]
         )
         return records.enumerated().map { place, record in
-            ControlRecordCodec.encode(record).prefixed(UInt8(place))
+            record.command.body.prefixed(UInt8(place))
         } + [
-            ControlRecordCodec.encode(image).prefixed(UInt8(records.count)),
-            ControlRecordCodec.encode(controller.image).prefixed(UInt8(records.count)),
+            image.encoded.prefixed(UInt8(records.count)),
+            controller.image.encoded.prefixed(UInt8(records.count)),
             configuration.encoded.prefixed(UInt8(records.count + 1)),
             InSyncReport([GroupID(1024): [NodeID(1)]]).encoded.prefixed(UInt8(records.count + 2)),
             ShardWatermarks(incarnation: Incarnation(7), batches: [0, 300])
@@ -208,15 +208,15 @@ extension FuzzTarget {
         let bytes = choices.rest()
         if choice < controlKinds.count {
             let kind = controlKinds[choice]
-            let decoded = run.decoding { try? ControlRecordCodec.decode(kind, bytes) }
+            let decoded = run.decoding { try? ClusterRecord(kind, decoding: bytes) }
             guard let record = decoded else { return }
-            let again = try? ControlRecordCodec.decode(kind, ControlRecordCodec.encode(record))
+            let again = try? ClusterRecord(kind, decoding: record.command.body)
             run.expect(again == record, "\(record) came back changed")
-            run.expect(ControlRecordCodec.kind(of: record) == kind, "\(record) of another kind")
+            run.expect(record.command.kind == kind, "\(record) of another kind")
         } else if choice == controlKinds.count {
-            let decoded = run.decoding { try? ControlRecordCodec.decodeImage(bytes) }
+            let decoded = run.decoding { try? MetadataImage(decoding: bytes) }
             guard let image = decoded else { return }
-            let again = try? ControlRecordCodec.decodeImage(ControlRecordCodec.encode(image))
+            let again = try? MetadataImage(decoding: image.encoded)
             run.expect(again == image, "\(image) came back changed")
         } else if choice == controlKinds.count + 2 {
             let decoded = run.decoding { try? InSyncReport(decoding: bytes) }

@@ -61,132 +61,16 @@ import Testing
         #expect(CommandCatalog()[.createTopic] == .previousRelease)
     }
 
-    private static let credential = SCRAMCredential(
-        mechanism: .sha256,
-        iterations: 4_096,
-        salt: "salt",
-        saltedPassword: "salted"
-    )
-
-    @Test(arguments: [
-        ClusterRecord.nodeRegistered(
-            NodeRecord(
-                id: NodeID(9),
-                name: "n9",
-                peerAddress: "[::1]:2380",
-                clientURLs: ["http://a:1", "http://b:2"]
-            )
-        ),
-        .keyspaceCreated("default"),
-        .keyspaceDropped("orders"),
-        .membersFounded([
-            MemberRecord(id: NodeID(1), peerURLs: ["http://a:1"]),
-            MemberRecord(id: NodeID(2), peerURLs: [], isLearner: true),
-        ]),
-        .memberAdded(MemberRecord(id: NodeID(3), peerURLs: ["http://c:1"], isLearner: true)),
-        .memberPromoted(NodeID(3)),
-        .memberRemoved(NodeID(3)),
-        .memberUpdated(NodeID(3), peerURLs: ["http://c:2", "http://d:2"]),
-        .topicCreated(
-            TopicCreation(
-                name: "orders",
-                id: TopicID(high: 1, low: .max),
-                partitionCount: 12,
-                replicationFactor: 3,
-                settings: [TopicSetting(name: "retention.ms", value: "-1")]
-            )
-        ),
-        .topicCreated(
-            TopicCreation(
-                name: "orders",
-                id: TopicID(high: 1, low: .max),
-                partitionCount: 2,
-                replicationFactor: 1,
-                placement: [[NodeID(2)], [NodeID(1)]]
-            )
-        ),
-        .memberRemoval(NodeID(3), .force),
-        .withLiveness(down: [NodeID(2)], .memberRemoval(NodeID(3), .finish)),
-        .withCapacities([ReplicaCapacity(node: NodeID(2), replicas: 300)], .keyspaceCreated("k")),
-        .nodeLocated(NodeID(2), region: "eu"),
-        .memberDrained(NodeID(2), true),
-        .placedKeyspaceCreated(
-            "k",
-            PlacementPolicy(replicas: 3, regions: ["eu", "us"], leaderRegion: "eu")
-        ),
-        .keyspacePolicySet("k", PlacementPolicy()),
-        .movesStarted([
-            ReplicaMove(
-                group: GroupID(1024),
-                changes: 2,
-                isManual: true,
-                from: [NodeID(1)],
-                to: [NodeID(2)]
-            )
-        ]),
-        .controlVotersChosen([NodeID(1), NodeID(2)]),
-        .votersConfigured(ClusterConfigChange(removed: ["control.voters"]), down: [NodeID(2)]),
-        .cacheChanged(.joined(NodeID(2))), .cacheChanged(.left(NodeID(2))),
-        .cacheChanged(.settled(epoch: 7)),
-        .topicDropped("orders"),
-        .withConditions(
-            [
-                .topic("a", TopicID(high: 1, low: 2)), .keyspace("b", GroupID(3)),
-                .cluster(having: [TopicSetting(name: "c", value: "d")]),
-            ],
-            .topicDropped("a")
-        ),
-        .trashChanged(.deleted(TrashItem.Deletion(.topic, "orders", at: 1, until: 2))),
-        .trashChanged(.restored(TrashID(1), name: "a", existingName: "b")),
-        .trashChanged(.restored(TrashID(1), name: "a", existingName: nil)),
-        .trashChanged(.replaced(TrashItem.Deletion(.keyspace, "a", at: 1, until: 2), copy: "b")),
-        .trashChanged(.purged(TrashID(1))), .trashChanged(.expired(TrashID(1))),
-        .partitionsAdded(topic: "orders", count: 24),
-        .partitionsAdded(topic: "orders", count: 25, placement: [[NodeID(1), NodeID(2)]]),
-        .groupConfigured(
-            GroupConfig(group: "g", settings: [TopicSetting(name: "a", value: "1")]),
-            removed: ["b"]
-        ),
-        .copiesThrottled(CopyThrottle(node: NodeID(1), bytesPerSecond: 1 << 40)),
-        .clusterConfigured(
-            ClusterConfigChange(
-                settings: [TopicSetting(name: "num.partitions", value: "3")],
-                removed: ["log.retention.ms"],
-                throttle: CopyThrottle(node: NodeID(0), bytesPerSecond: nil)
-            )
-        ),
-        .topicConfigured(
-            topic: "orders",
-            settings: [TopicSetting(name: "retention.bytes", value: "1")],
-            removed: ["retention.ms"]
-        ),
-        .userChanged(
-            UserChange(
-                name: "alice",
-                credentials: [credential],
-                removed: [.sha512],
-                condition: .userExists,
-                seed: "seed"
-            )
-        ),
-        .userDropped("alice"), .ownerDeleted(.user("alice"), at: 1),
-        .ownerDeleted(.tenant("acme"), at: 2),
-        .partitionMoved(topic: "orders", partition: 3, to: [NodeID(1), NodeID(2)]),
-        .moveConcluded(GroupID(1_030), change: 3),
-        .leadersWanted([GroupID(1_030), GroupID(1_031)]),
-    ])
+    @Test(arguments: SampleMetadata.commands)
     func aControlRecordReadsBackAsWritten(record: ClusterRecord) throws {
-        let bytes = ControlRecordCodec.encode(record)
-        #expect(try ControlRecordCodec.decode(ControlRecordCodec.kind(of: record), bytes) == record)
+        let bytes = record.command.body
+        #expect(try ClusterRecord(record.command.kind, decoding: bytes) == record)
         // The first release's registrations end after the rack.
         var whole: [Int] = []
         if case .nodeRegistered = record { whole = [bytes.count - 4] }
         for length in 0..<bytes.count where !whole.contains(length) {
             #expect(throws: DecodeError.self) {
-                try ControlRecordCodec.decode(
-                    ControlRecordCodec.kind(of: record),
-                    bytes[0..<length]
-                )
+                try ClusterRecord(record.command.kind, decoding: bytes[0..<length])
             }
         }
     }
@@ -206,8 +90,8 @@ import Testing
                 #expect(controller.apply(.trashChanged(.deleted(deletion))) == .trashChanged)
             }
         }
-        let bytes = ControlRecordCodec.encode(controller.image)
-        #expect(try ControlRecordCodec.decodeImage(bytes) == controller.image)
+        let bytes = controller.image.encoded
+        #expect(try MetadataImage(decoding: bytes) == controller.image)
     }
 
     private func image() -> MetadataImage {
@@ -263,25 +147,25 @@ import Testing
         #expect(image.topics.count == 1)
         #expect(image.leavingMembers == [LeavingMember(id: NodeID(1), isForced: true)])
         #expect(image.removed == [FormerMember(id: NodeID(4), level: .previousRelease)])
-        #expect(try ControlRecordCodec.decodeImage(ControlRecordCodec.encode(image)) == image)
+        #expect(try MetadataImage(decoding: image.encoded) == image)
     }
 
     @Test func listenersFollowTheFieldsThatOlderNodesRead() throws {
         var node = try #require(image().node(NodeID(2)))
         node.broker = .none
         node.replicaCapacity = 300
-        let bytes = ControlRecordCodec.encode(.nodeRegistered(node))
-        #expect(try ControlRecordCodec.decode(.registerNode, bytes) == .nodeRegistered(node))
+        let bytes = ClusterRecord.nodeRegistered(node).command.body
+        #expect(try ClusterRecord(.registerNode, decoding: bytes) == .nodeRegistered(node))
         // The capacity, a flag, a count, the length-prefixed "a" and "a:9092", and no shard batches.
         let older = bytes[0..<bytes.count - 14]
         node.replicaCapacity = nil
         node.kafkaEndpoints = []
-        #expect(try ControlRecordCodec.decode(.registerNode, older) == .nodeRegistered(node))
+        #expect(try ClusterRecord(.registerNode, decoding: older) == .nodeRegistered(node))
     }
 
     @Test func anImageThatIsCutOffWithinItsTopicsIsRefused() throws {
         let image = image()
-        let bytes = ControlRecordCodec.encode(image)
+        let bytes = image.encoded
         var without = image
         without = MetadataImage(
             nodes: without.nodes.map {
@@ -290,8 +174,8 @@ import Testing
             members: without.members
         )
         var earlier = 0
-        for length in ControlRecordCodec.encode(without).count..<bytes.count {
-            guard let cut = try? ControlRecordCodec.decodeImage(bytes[0..<length]),
+        for length in without.encoded.count..<bytes.count {
+            guard let cut = try? MetadataImage(decoding: bytes[0..<length]),
                 !cut.topics.isEmpty
             else { continue }
             #expect(cut.topics.map(\.settings) == image.topics.map(\.settings))

@@ -14,8 +14,8 @@ struct TrashFormatTests {
     @Test func commandsKeepTheirBytes() throws {
         func expect(_ change: TrashChange, _ parts: [UInt8]...) throws {
             let bytes = ByteSlice(parts.flatMap(\.self))
-            #expect(ControlRecordCodec.encode(.trashChanged(change)) == bytes)
-            #expect(try ControlRecordCodec.decode(.changeTrash, bytes) == .trashChanged(change))
+            #expect(ClusterRecord.trashChanged(change).command.body == bytes)
+            #expect(try ClusterRecord(.changeTrash, decoding: bytes) == .trashChanged(change))
         }
         try expect(.deleted(deletion), [1], stored)
         try expect(.restored(TrashID(7), name: "a", existingName: "b"), [2, 7, 1, 0x61, 1, 0x62])
@@ -33,7 +33,7 @@ struct TrashFormatTests {
         _ = controller.apply(.trashChanged(.deleted(deletion)))
         let pinnedKeys: [UInt8] = [1, 3, 0x61, 0x7e, 0x31, 1, 0x61, 1]
         let section: [UInt8] = [1, 1, 1] + stored + pinnedKeys
-        let bytes = ControlRecordCodec.encode(controller.image).array
+        let bytes = controller.image.encoded.array
         #expect(Array(bytes.suffix(section.count)) == section)
     }
 
@@ -55,9 +55,9 @@ struct TrashFormatTests {
         var section: [UInt8] = [1, 1, 1, 2]
         section += stored.dropFirst()
         section += level == .safeDefaults ? [0, 1, 1] : [0]
-        let bytes = ControlRecordCodec.encode(controller.image)
+        let bytes = controller.image.encoded
         #expect(Array(bytes.array.suffix(section.count)) == section)
-        #expect(try ControlRecordCodec.decodeImage(bytes).trash == controller.image.trash)
+        #expect(try MetadataImage(decoding: bytes).trash == controller.image.trash)
     }
 
     @Test func theConditionOfARestoreKeepsItsBytes() throws {
@@ -66,16 +66,16 @@ struct TrashFormatTests {
             .trashChanged(.purged(TrashID(7)))
         )
         let bytes: [UInt8] = [1, 3, 7, 96, 2, 3, 7]
-        #expect(ControlRecordCodec.encode(record).array == bytes)
-        #expect(try ControlRecordCodec.decode(.withConditions, ByteSlice(bytes)) == record)
+        #expect(record.command.body.array == bytes)
+        #expect(try ClusterRecord(.withConditions, decoding: ByteSlice(bytes)) == record)
     }
 
     @Test func aDeletedTenantKeepsItsBytes() throws {
         let record = ClusterRecord.trashChanged(.deleted(.init(.tenant, "a", at: 3, until: 4)))
         let stored = [3] + stored.dropFirst()
-        #expect(ControlRecordCodec.kind(of: record).rawValue == 110)
-        #expect(ControlRecordCodec.encode(record).array == [1] + stored)
-        #expect(try ControlRecordCodec.decode(.trashTenant, ByteSlice([1] + stored)) == record)
+        #expect(record.command.kind.rawValue == 110)
+        #expect(record.command.body.array == [1] + stored)
+        #expect(try ClusterRecord(.trashTenant, decoding: ByteSlice([1] + stored)) == record)
 
         var controller = Controller()
         let records: [ClusterRecord] = [
@@ -87,8 +87,8 @@ struct TrashFormatTests {
         for record in records { _ = controller.apply(record) }
         let tenant: [UInt8] = [1, 0, 0, 0, 1, 0x61, 0, 1, 1, 0x62, 0, 0, 0, 0]
         let section: [UInt8] = [1, 1, 1] + stored + tenant + [0]
-        let bytes = ControlRecordCodec.encode(controller.image)
+        let bytes = controller.image.encoded
         #expect(Array(bytes.array.suffix(section.count)) == section)
-        #expect(try ControlRecordCodec.decodeImage(bytes) == controller.image)
+        #expect(try MetadataImage(decoding: bytes) == controller.image)
     }
 }

@@ -24,7 +24,9 @@ struct MemoryConditionsTests {
             budget.add(percent, for: tenancy.holder(of: acme.id))
             return MemoryGauge(use, budget)
         }
-        return MemoryConditions.all(of: gauges, MetadataImage().with(tenancy: tenancy))
+        var image = MetadataImage()
+        image.tenancy = tenancy
+        return MemoryConditions.all(of: gauges, image)
     }
 
     @Test(arguments: MemoryUse.allCases) func everyBudgetIsNamedBeforeItIsFull(use: MemoryUse) {

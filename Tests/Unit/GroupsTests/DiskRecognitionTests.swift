@@ -229,13 +229,13 @@ import Testing
     @Test func whatTheLogSaysOfADiskIsKnownBeforeItIsApplied() {
         let voters = GroupConfiguration(voters: (1...3).map { ReplicaID($0) })
         let record = record(of: 3, 33, batch: 60)
-        let kind = ControlRecordCodec.kind(of: .nodeRegistered(record))
+        let kind = ClusterRecord.nodeRegistered(record).command.kind
         let header = CommandHeader(kind: kind, origin: NodeID(1), sequence: 1, time: .zero)
         let entry = Entry(
             index: LogIndex(1),
             term: Term(1),
             kind: .command,
-            payload: ControlRecordCodec.encode(.nodeRegistered(record)).withUnsafeBytes {
+            payload: ClusterRecord.nodeRegistered(record).command.body.withUnsafeBytes {
                 header.payload($0)
             }
         )

@@ -104,7 +104,10 @@ import Testing
                 settings: [TopicSetting(name: "a", value: value)]
             )
         }
-        let full = MetadataImage().with(groupConfigs: (0..<GroupConfig.countMax).map { config($0) })
+        var full = MetadataImage()
+        full.groupConfigs = (0..<GroupConfig.countMax).map { config($0) }.sorted {
+            $0.group < $1.group
+        }
         var controller = Controller(image: full)
         let records: [ClusterRecord] = [
             .groupConfigured(config(-1), removed: []),

@@ -6,6 +6,7 @@ internal import MartletModel
 extension MetadataImage {
     /// Rejects a record that would change or replace the entry of a name with other bytes.
     public func lookalikeRefusal(of record: ClusterRecord) -> MetadataRefusal? {
+        if case .withFields(_, let record) = record { return lookalikeRefusal(of: record) }
         if case .userDropped(let name) = record, users[name] == nil, users[slotOf: name] != nil {
             return .userNotFound(name)
         }

@@ -74,25 +74,4 @@ extension MetadataImage {
         }
         return group == .control ? "control group" : "group \(group)"
     }
-
-    /// Returns a copy with a snapshot's placement section.
-    ///
-    /// The closures are called for every topic and then for every keyspace, in name order.
-    public func with<Failure: Error>(
-        placement: PlacementState,
-        topic completeTopic: (inout TopicRecord) throws(Failure) -> Void,
-        keyspace completeKeyspace: (inout KeyspaceRecord) throws(Failure) -> Void
-    ) throws(Failure) -> MetadataImage {
-        var image = self
-        image.placement = placement
-        for var topic in topics {
-            try completeTopic(&topic)
-            image.topicTable.update(topic)
-        }
-        for var keyspace in keyspaces {
-            try completeKeyspace(&keyspace)
-            image.put(keyspace)
-        }
-        return image
-    }
 }

@@ -18,7 +18,7 @@ public struct Tenancy: Sendable, Equatable {
     private var byName: SortedRecords<Alias> = []
 
     /// The tenants in the trash, which no other lookup finds.
-    public internal(set) var deleted: SortedRecords<DeletedTenant> = []
+    public var deleted: SortedRecords<DeletedTenant> = []
 
     /// The highest ID that a tenant has had.
     public internal(set) var lastID = TenantID.default
@@ -119,13 +119,6 @@ extension Limits {
 public typealias ControllerLimits = Limits
 
 extension MetadataImage {
-    /// A copy of the image with the tenants read from a snapshot.
-    public func with(tenancy: Tenancy) -> MetadataImage {
-        var image = self
-        image.tenancy = tenancy
-        return image
-    }
-
     /// Sorted by name.
     public func topics(of tenant: TenantRecord, includingDeleted: Bool = false) -> [TopicRecord] {
         topics.records(of: tenant).filter { includingDeleted || !$0.isDeleted }

@@ -53,6 +53,8 @@ public struct TenantRecord: Sendable, Equatable, KeyedRecord {
     /// Sorted by entity.
     public var clientQuotas: [ClientQuotas] = []
 
+    public var tagged = TaggedFields()
+
     public init(id: TenantID, name: String) {
         self.id = id
         self.name = name

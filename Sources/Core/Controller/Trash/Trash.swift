@@ -234,16 +234,6 @@ extension MetadataImage {
         case .tenant: tenancy[name: name] != nil
         }
     }
-
-    /// A copy of the image with the trash read from a snapshot, and with `topics` replacing their records.
-    public func with(trash: Trash, topics: [TopicRecord], tenants: [TenantRecord]) -> MetadataImage
-    {
-        var image = self
-        image.trash = trash
-        for tenant in tenants { image.tenancy.deleted.put(DeletedTenant(tenant)) }
-        for topic in topics { image.put(topic) }
-        return image
-    }
 }
 
 extension Limits {

@@ -54,7 +54,7 @@ public final class VoterAnnouncer {
         var writer = ByteWriter()
         writer.byte(ShardNoteKind.controlVoters.rawValue)
         writer.integer(index.number)
-        ControlRecordCodec.encode(voters, into: &writer)
+        MetadataLayouts.members.write(voters, &writer)
         let note = writer.slice
         for peer in peers { engine.peers.send(.note(note), to: peer) }
     }
@@ -80,7 +80,7 @@ public final class VoterAnnouncer {
         var reader = ByteReader(note)
         _ = try reader.byte()
         let index = LogIndex(try reader.integer())
-        let voters = try ControlRecordCodec.members(from: &reader)
+        let voters = try MetadataLayouts.members.read(&reader)
         guard isAheadOfLog(index), index > announced?.index ?? .zero else { return }
         announced = (index, voters)
     }

@@ -224,9 +224,9 @@ extension DiskVerifier {
         for entry in log where entry.kind == .command {
             guard let kind = try? CommandHeader(decoding: entry.payload).kind,
                 kind == .registerNode,
-                case .nodeRegistered(let record)? = try? ControlRecordCodec.decode(
+                case .nodeRegistered(let record)? = try? ClusterRecord(
                     kind,
-                    CommandHeader.body(of: entry.payload)
+                    decoding: CommandHeader.body(of: entry.payload)
                 )
             else { continue }
             learn(from: record)

@@ -18,14 +18,14 @@ public struct ShardWatermarks: Equatable, Sendable {
         var reader = ByteReader(note)
         try reader.skip(1)
         incarnation = Incarnation(try reader.integer())
-        batches = try ControlRecordCodec.shardBatches(from: &reader)
+        batches = try MetadataLayouts.shardBatches.read(&reader)
     }
 
     func encoded(as kind: ShardNoteKind) -> ByteSlice {
         var writer = ByteWriter()
         writer.byte(kind.rawValue)
         writer.integer(incarnation.number)
-        ControlRecordCodec.encode(shardBatches: batches, into: &writer)
+        MetadataLayouts.shardBatches.write(batches, &writer)
         return writer.slice
     }
 

@@ -17,9 +17,9 @@ public struct InSyncReport: Equatable, Sendable {
         }
         nodesByGroup = [:]
         let limit = Controller.partitionsMax + Controller.coordinatorsMax
-        for _ in 0..<(try ControlRecordCodec.count(from: &reader, limit: limit)) {
+        for _ in 0..<(try MetadataLayouts.count(max: limit).read(&reader)) {
             let group = GroupID(try reader.integer())
-            nodesByGroup[group] = try ControlRecordCodec.founders(from: &reader)
+            nodesByGroup[group] = try MetadataLayouts.nodeIDs.read(&reader)
         }
     }
 
@@ -29,7 +29,7 @@ public struct InSyncReport: Equatable, Sendable {
         writer.varint(UInt64(nodesByGroup.count))
         for (group, nodes) in nodesByGroup.sorted(by: { $0.key < $1.key }) {
             writer.integer(group.number)
-            ControlRecordCodec.encode(founders: nodes, into: &writer)
+            MetadataLayouts.nodeIDs.write(nodes, &writer)
         }
         return writer.slice
     }

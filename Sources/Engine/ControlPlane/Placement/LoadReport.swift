@@ -45,7 +45,7 @@ public struct LoadReport: Equatable, Sendable {
         }
         loads = [:]
         let limit = Controller.partitionsMax + Controller.keyspacesMax + Controller.coordinatorsMax
-        for _ in 0..<(try ControlRecordCodec.count(from: &reader, limit: limit)) {
+        for _ in 0..<(try MetadataLayouts.count(max: limit).read(&reader)) {
             let group = GroupID(try reader.varint())
             // The bound keeps the planner's sums from overflowing.
             let bytes = Int(min(try reader.varint(), 1 << 44))

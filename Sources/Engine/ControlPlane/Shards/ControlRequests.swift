@@ -46,8 +46,9 @@ public final class ControlRequests {
         guard let control = cluster.controlReplica else {
             return engine.context.refuse(waiter, .unknownGroup)
         }
-        let payload = ControlRecordCodec.encode(record).withUnsafeBytes {
-            engine.proposals.prepare(ControlRecordCodec.kind(of: record), body: $0, in: control)
+        let (kind, body) = record.command
+        let payload = body.withUnsafeBytes {
+            engine.proposals.prepare(kind, body: $0, in: control)
         }
         engine.proposals.propose(payload, in: control, for: waiter)
     }
