@@ -31,4 +31,4 @@ def test_modes_are_merged_and_unlinked_modules_count(tmp_path):
     report = subprocess.check_output([TOOL, "--package", tmp_path, "--built", tmp_path], text=True)
     rows = [" ".join(line.split()) for line in report.splitlines()]
     assert [row for row in rows if ".swift" in row] == ["Sources/Engine/Journal/Journal.swift:4: repair"]
-    assert rows[-3:] == ["Journal 2 3 66.7%", "Node 0 1 0.0%", "total 2 4 50.0%"]
+    assert rows[-4:] == ["Journal 2 3 66.7%", "Node 0 1 0.0%", "Core and Engine 2 3 66.7%", "total 2 4 50.0%"]
