@@ -47,7 +47,10 @@ extension OffsetCommitRequest: CoordinatorRequest { typealias Response = OffsetC
 extension TxnOffsetCommitRequest: CoordinatorRequest {
     typealias Response = TxnOffsetCommitResponse
 }
+extension OffsetDeleteRequest: CoordinatorRequest { typealias Response = OffsetDeleteResponse }
+extension DeleteGroupsRequest: CoordinatorRequest { typealias Response = DeleteGroupsResponse }
 
+extension OffsetDeleteResponse: CoordinatorResponse {}
 extension ShareGroupHeartbeatResponse: CoordinatorResponse {}
 extension JoinGroupResponse: CoordinatorResponse {}
 extension SyncGroupResponse: CoordinatorResponse {}
@@ -62,6 +65,10 @@ extension OffsetCommitResponse: CoordinatorResponse {
     var errorCode: KafkaErrorCode {
         topics.first?.partitions.first?.errorCode ?? .unknownServerError
     }
+}
+
+extension DeleteGroupsResponse: CoordinatorResponse {
+    var errorCode: KafkaErrorCode { groups.first?.errorCode ?? .unknownServerError }
 }
 
 extension TxnOffsetCommitResponse: CoordinatorResponse {

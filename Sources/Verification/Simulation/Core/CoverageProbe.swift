@@ -101,6 +101,9 @@ public enum CoverageProbe: Int, CaseIterable, Sendable {
     case joined, joinReplyLost, startInterrupted, startedUnmounted
     case clusterForced, survivorsMerged, forcedRecoveryInterrupted
 
+    // Maintenance.
+    case stoppedGracefully, offsetDeleted, mirrorPromoted, metricsScraped
+
     // The trash.
     case topicTrashed, topicRestored, topicPurged, trashPurgedEarly, batchRetriedAcrossRestore
     case deletedTenantRejected, tenantRestored

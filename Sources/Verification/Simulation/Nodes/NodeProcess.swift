@@ -100,6 +100,13 @@ final class NodeProcess {
         settings.record.level = node.level
         settings.record.replicaCapacity = nil
         if options.servesKafka { settings.record.kafkaAddress = "\(node.hostName):9092" }
+        if options.tracesRequests {
+            settings.tracing = NodeTracing(
+                sampler: TraceSampler(ratio: 0.5, followsParent: true),
+                queue: SpanQueue(capacity: 100, batchSize: 10) {},
+                requestsPerSecond: 100
+            )
+        }
         return settings
     }
 }

@@ -41,7 +41,12 @@ struct ShardRecovery {
         _ host: NodeHost,
         _ options: SimulationOptions
     ) throws -> [ShardRecovery] {
-        let resources = NodeResources(options.shard, shardCount: stored.map.count)
+        let resources = NodeResources(
+            shardCount: stored.map.count,
+            diskReserveBytes: options.shard.diskReserveBytes,
+            keyMemory: options.keyMemoryBytes.map { KeyMemory(node: node.id, limitBytes: $0) },
+            partitionStateBytes: options.shard.partitionStateBytes
+        )
         return try stored.map.shards.map {
             try Self($0, of: node, stored, host, resources, options)
         }

@@ -1,3 +1,4 @@
+internal import MartletBytes
 internal import MartletEncryption
 internal import MartletEnvironment
 internal import MartletJournal
@@ -17,9 +18,11 @@ struct SimulatedKeys {
     private(set) var keyring: Keyring
     private(set) var cipher: DataCipher
     private let random: Source
+    private let wrapping: Source
 
     init(seed: UInt64, node index: Int) {
         random = Source(SeededGenerator(seed: seed, subsystem: "keys", number: index))
+        wrapping = Source(SeededGenerator(seed: seed, subsystem: "wrapping keys", number: index))
         keyring = Keyring(random: random)
         cipher = DataCipher(keyring, random: random)
     }
@@ -27,7 +30,12 @@ struct SimulatedKeys {
     /// Adds a key in a third of the calls, and returns whether it did; the node must be down.
     mutating func considerRotation() -> Bool {
         guard random.next().isMultiple(of: 3), keyring.rotate(random: random) else { return false }
-        cipher = DataCipher(keyring, random: random)
+        // The files of earlier processes must open with the keys as a start reads them.
+        let key = LocalWrappingKey(secret: wrapping.bytes(32).array)
+        guard let key, let bytes = key.unwrap(key.wrap(keyring.encoded, random: wrapping)),
+            let stored = Keyring(decoding: bytes)
+        else { preconditionFailure("a wrapped keyring must open with its key") }
+        cipher = DataCipher(stored, random: random)
         return true
     }
 }

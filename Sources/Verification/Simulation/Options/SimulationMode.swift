@@ -11,6 +11,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
     case queues
     case damage
     case tiering
+    case maintenance
     case backups
     case access
     case tenants
@@ -37,6 +38,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         var random = SeededGenerator(seed: seed, subsystem: "storage")
         var drawn = (files: random.happens(permille: 500), erasure: random.happens(permille: 250))
         if options.scale != nil { drawn = (false, false) }
+        if self == .maintenance { drawn = (true, true) }
         if usesValueFiles ?? (drawn.files || self == .values || self == .durable) {
             options.addValueFiles()
             if self == .durable { options.fitValueFilesToRows() }
@@ -63,6 +65,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         case .queues: SimulationOptions(queuesSeed: seed)
         case .damage: SimulationOptions(damageSeed: seed)
         case .tiering: SimulationOptions(tieringSeed: seed)
+        case .maintenance: SimulationOptions(maintenanceSeed: seed)
         case .backups: SimulationOptions(backupsSeed: seed)
         case .access: SimulationOptions(accessSeed: seed)
         case .tenants: SimulationOptions(tenantsSeed: seed)
@@ -94,6 +97,7 @@ public enum SimulationMode: String, CaseIterable, Sendable {
         case .queues: "With a share group and its dead-letter topic."
         case .damage: "With topics, damage in the flushed files of all nodes, and one node lost."
         case .tiering: "With topics that are tiered to a faulty object store."
+        case .maintenance: "With topics, planned stops, group migration, a mirror and scrapes."
         case .backups: "With backups, their expiry and restores, on a faulty object store."
         case .access: "With users of a keyspace, whose clients must log in."
         case .tenants: "With tenants whose access changes while they use both ports."

@@ -64,6 +64,12 @@ public struct SimulationOptions: Sendable {
     public internal(set) var scale: ScaleOptions?
     /// Whether the nodes encrypt their disks.
     var encrypts = false
+
+    /// Whether the nodes trace their requests.
+    var tracesRequests = false
+
+    /// Each node's budget for keys; nil if their memory is not counted.
+    var keyMemoryBytes: Int?
     /// The number of racks that the nodes are spread over; zero: they name none.
     var racks = 0
     /// The largest number of shards on a node.

@@ -32,6 +32,9 @@ struct StreamsOptions: Sendable {
 
     /// Of the consumer protocol.
     var consumers = 0
+
+    /// Of the classic protocol, in the same group, which they have to themselves at first.
+    var classicConsumers = 0
     /// Whether the listener requires SASL.
     var requiresLogin = false
 
@@ -63,8 +66,11 @@ struct StreamsOptions: Sendable {
     /// Whether the topics are tiered.
     var isTiered = false
 
-    /// Whether `SalvageWorkload` runs.
+    /// Whether `SalvageWorkload` damages objects.
     var salvages = false
+
+    /// Whether a partition must be read from the store in the end, after its local copies are gone.
+    var readsBackUploads = false
 
     /// A record is less than this many milliseconds old when it is sent; nil gives all the same timestamp.
     var timestampSpread: Int?

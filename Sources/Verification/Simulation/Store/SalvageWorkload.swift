@@ -9,7 +9,7 @@ internal import MartletStreams
 /// Damages remote segments whose records are still on the disks, and accepts their loss.
 ///
 /// Each must be replaced without losing a record. Once the faults end, the local copies are deleted and the
-/// replacements are read back.
+/// replacements are read back. With `readsBackUploads`, all records are read back instead, and none is damaged.
 final class SalvageWorkload: SimulationComponent, Workload {
     private static let interval: UInt64 = 300_000_000
 
@@ -36,15 +36,23 @@ final class SalvageWorkload: SimulationComponent, Workload {
 
     var unfinishedWork: String? {
         if let damaged { return "the remote segment at \(damaged.baseOffset) stays damaged" }
-        return unverified.isEmpty ? nil : "the salvaged offsets \(unverified) cannot be read"
+        return unverified.isEmpty ? nil : "the uploaded offsets \(unverified) cannot be read"
     }
 
     func start() {
-        guard options.streams.salvages, clientsAreActive else { return }
+        let streams = options.streams
+        guard streams.salvages || streams.readsBackUploads, clientsAreActive else { return }
         schedule(after: Self.interval) { [self] in
             if let partition = monitor.partitions.first { try advance(partition) }
             start()
         }
+    }
+
+    func faultsEnded() {
+        guard options.streams.readsBackUploads, let partition = monitor.partitions.first else {
+            return
+        }
+        unverified = .zero..<partition.log.endOffset
     }
 
     private func advance(_ partition: ObservedPartition) throws(Violation) {
@@ -56,7 +64,7 @@ final class SalvageWorkload: SimulationComponent, Workload {
             damaged = nil
             mark(.remoteSegmentSalvaged)
         } else if isFaulty {
-            try damage(partition)
+            if options.streams.salvages { try damage(partition) }
         } else if partition.remote.localStart < unverified.upperBound {
             set("local.retention.ms", to: "0", on: partition)
         } else if !isFetching {
@@ -102,7 +110,11 @@ final class SalvageWorkload: SimulationComponent, Workload {
             isFetching = false
             guard case .fetched(let fetched, _) = answer else { return }
             let batches = try ObservedBatch.all(in: fetched.records?.joined ?? .empty)
-            try partition.log.checkRead(batches, for: fetch.offset)
+            try partition.log.checkRead(
+                batches,
+                for: fetch.offset,
+                partition.compactionBounds(at: now)
+            )
             guard let last = batches.last else { return }
             unverified = min(last.lastOffset.next, unverified.upperBound)..<unverified.upperBound
             verify(partition)

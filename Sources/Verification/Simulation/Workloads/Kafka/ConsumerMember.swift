@@ -13,10 +13,19 @@ struct ConsumerMember: StreamsClient {
     private static let offsets: Int32 = 2_000
 
     /// Of a session, how much passes for certain on clocks that run half as fast again; in nanoseconds.
-    private static let session =
+    static let session =
         UInt64(SimulatedFronts.consumerSessionMilliseconds) * 1_000_000 * 6 / 10
 
+    /// When members that migrate a classic group arrive, in nanoseconds.
+    private static let migrationTime: UInt64 = 3_000_000_000
+
+    /// A subscription that matches only the main topic.
+    private static let pattern = #"(?i)rec(ord|ipe)s{1,2}|[x-z]+\d*"#
+
     private let number: Int
+
+    /// Whether it joins a group of `ClassicConsumer`s; it then also uses a pattern or another assignor.
+    private let isMigrating: Bool
 
     /// A new one for each life.
     private var member: UInt64 = 0
@@ -35,9 +44,13 @@ struct ConsumerMember: StreamsClient {
     /// Until then no answer reaches it, and it is heard all the while.
     private var deafUntil: UInt64 = 0
 
-    init(number: Int) { self.number = number }
+    init(number: Int, isMigrating: Bool) {
+        self.number = number
+        self.isMigrating = isMigrating
+    }
 
     mutating func wake(_ world: inout StreamsWorld) throws(Violation) {
+        guard !isMigrating || world.now >= Self.migrationTime else { return }
         if !world.isCalm, world.random.happens(permille: 8) { die(&world) }
         if !world.isCalm, world.random.happens(permille: 8) {
             deafUntil = world.now + world.random.heavyTailed(200_000_000)
@@ -63,7 +76,7 @@ struct ConsumerMember: StreamsClient {
             epoch = ConsumerEpoch.leaving
             _ = world.ask(request(isJoining: false), group: Self.group)
         }
-        self = ConsumerMember(number: number)
+        self = ConsumerMember(number: number, isMigrating: isMigrating)
     }
 
     private mutating func letGo(_ partitions: [Int32], _ world: inout StreamsWorld) {
@@ -87,12 +100,16 @@ struct ConsumerMember: StreamsClient {
             topicID: topicID,
             partitions: held
         )
+        let usesPattern = isMigrating && number == 1
         return ConsumerGroupHeartbeatRequest(
             groupID: Self.group,
             memberID: memberID,
             memberEpoch: epoch,
             rebalanceTimeoutMs: isJoining ? 1_000_000 : -1,
-            subscribedTopicNames: isJoining ? [ByteSlice(SimulatedTopic.name)] : nil,
+            subscribedTopicNames: isJoining && !usesPattern
+                ? [ByteSlice(SimulatedTopic.name)] : nil,
+            subscribedTopicRegex: isJoining && usesPattern ? Self.pattern : nil,
+            serverAssignor: isJoining && isMigrating && number == 2 ? "range" : nil,
             topicPartitions: isJoining || hasNews && held.isEmpty ? [] : hasNews ? [owned] : nil
         )
     }

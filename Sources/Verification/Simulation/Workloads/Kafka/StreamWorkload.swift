@@ -40,7 +40,9 @@ final class StreamWorkload: SimulationComponent, Workload {
             )
         }
         applications += (0..<own.members).map { GroupMember(number: $0, isStatic: $0 == 1) }
-        applications += (0..<own.consumers).map { ConsumerMember(number: $0) }
+        let isMixed = own.classicConsumers > 0
+        applications += (0..<own.consumers).map { ConsumerMember(number: $0, isMigrating: isMixed) }
+        applications += (0..<own.classicConsumers).map { ClassicConsumer(number: $0) }
         libraries = applications.indices.map { KafkaClient(network, name: "Kafka client \($0)") }
     }
 
