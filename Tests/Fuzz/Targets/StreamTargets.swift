@@ -182,19 +182,16 @@ extension FuzzTarget {
 
     /// Each batch in a chunk of its own, as a chunk's length has one byte in an input.
     private static func chunks(of partition: Partition) -> [ByteSlice] {
-        var chunks = PartitionChunks(
-            partition,
-            batchesFrom: partition.highWatermark,
-            behindThoseFrom: partition.memoryStartOffset
-        )
+        let kind = PartitionChunkKind.batches.rawValue
+        var chunks = PartitionChunks(partition)
         var all: [ByteSlice] = []
-        while let chunk = chunks.next() { all.append(chunk) }
+        while let chunk = chunks.next(), chunk[0] != kind { all.append(chunk) }
         let read = try? partition.read(
             from: max(partition.logStartOffset, partition.memoryStartOffset),
             bytesMax: .max,
             isolation: .readUncommitted
         )
-        return all + (read?.batches ?? []).map { PartitionChunks.batches($0.stamped) }
+        return all + (read?.batches ?? []).map { ByteSlice([kind] + $0.stamped.array) }
     }
 
     private static func partitionSamples() -> [ByteSlice] {

@@ -36,41 +36,16 @@ public struct PartitionChunks: Sendable {
     private let start: Offset
     private var stage = PartitionChunkKind.header
 
-    /// The first offset of the segment batches that the caller inserts, if any.
-    private let elsewhereFrom: Offset?
-
     /// Starts a snapshot that omits batches ending before `start`.
-    ///
-    /// To send a full snapshot to a peer, pass `elsewhere` and insert the segments' batches from
-    /// that offset with `batches(_:)` as soon as `hasOnlyBatchesLeft` is true.
-    public init(
-        _ partition: Partition,
-        batchesFrom start: Offset = .zero,
-        behindThoseFrom elsewhere: Offset? = nil
-    ) {
+    public init(_ partition: Partition, batchesFrom start: Offset = .zero) {
         shareGroups = partition.shareGroupIDs[...]
         self.partition = partition
-        elsewhereFrom = elsewhere
         epochs = partition.epochs.starts[...]
         producers = partition.producers.sorted[...]
         aborted = partition.aborted.list[...]
         remoteSegments = partition.remote.segments[...]
         place = partition.log.place(of: start)
         self.start = max(start, partition.memoryStartOffset)
-    }
-
-    /// Wraps batches in segment format as a snapshot chunk.
-    public static func batches(_ stamped: ByteSlice) -> ByteSlice {
-        var chunk = ByteWriter(capacity: 1 + stamped.count)
-        chunk.byte(PartitionChunkKind.batches.rawValue)
-        chunk.slice(stamped)
-        return chunk.slice
-    }
-
-    public var hasOnlyBatchesLeft: Bool {
-        stage != .header && stage != .compaction && producers.isEmpty && epochs.isEmpty
-            && aborted.isEmpty && stage != .remoteLog && stage != .remoteSegments
-            && shareGroups.isEmpty && (stage == .batches || partition.timeline.clock == nil)
     }
 
     /// Returns the next chunk, or nil after the last.
@@ -139,7 +114,7 @@ public struct PartitionChunks: Sendable {
         return PartitionSnapshotHeader(
             logStartOffset: partition.logStartOffset,
             highWatermark: partition.highWatermark,
-            batchesFrom: elsewhereFrom ?? from ?? partition.highWatermark,
+            batchesFrom: from ?? partition.highWatermark,
             time: partition.time,
             nextProducerSweep: partition.nextProducerSweep,
             configuration: partition.configuration
