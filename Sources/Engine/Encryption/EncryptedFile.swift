@@ -117,6 +117,10 @@ final class EncryptedFile<Base: Disk> {
         var source = SliceReader(slices)
         for length in blockLengths { seal(length, from: &source, at: &end, into: &stored) }
         seal(source.remaining, from: &source, at: &end, into: &stored)
+        precondition(
+            end.position == stored.reduce(position) { $0 + $1.count },
+            "frames must be stored at the positions that they authenticate"
+        )
         (self.end, lastPage) = (nil, nil)
         if !stored.isEmpty { try disk.write(id, at: position, stored) }
         self.end = end
@@ -182,7 +186,12 @@ final class EncryptedFile<Base: Disk> {
         if header.count < Page.fileHeaderBytes {
             header = try disk.read(id, at: 0, count: Page.fileHeaderBytes)
         }
-        return cipher.openRecord(page.record(of: frame), context: context(frame))
+        let plaintext = cipher.openRecord(page.record(of: frame), context: context(frame))
+        precondition(
+            plaintext.map { $0.count == frame.range.count } ?? true,
+            "an authentic frame must fill its range"
+        )
+        return plaintext
     }
 
     private func lastAuthenticFrame(

@@ -32,6 +32,10 @@ extension Segments {
             try discard(output)
             throw error
         }
+        precondition(
+            old.endOffset <= logStart || output.finished.last?.endOffset == old.endOffset,
+            "an erasure must keep the records from the log start on"
+        )
         condemned.append(old)
         sealed.replaceSubrange(number...number, with: output.finished)
         precondition(manifest.segments.areInOrder, "rewritten segments must not overlap")

@@ -95,7 +95,12 @@ extension Partition {
             else { return false }
             noteRemoteCompaction(compaction)
         }
+        let uploadedEnd = remote.endOffset
         remote.segments.replaceSubrange(old.indices, with: segments)
+        precondition(
+            remote.endOffset == uploadedEnd,
+            "a replacement must not move the uploaded end"
+        )
         remote.forget(before: logStartOffset)
         remote.generation += 1
         return true

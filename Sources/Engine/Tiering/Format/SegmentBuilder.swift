@@ -60,6 +60,10 @@ struct SegmentBuilder: Sendable {
     mutating func finish(now: Int64) -> [Object] {
         precondition(!pending.isEmpty, "a remote segment is never empty")
         let part = sealPart()
+        precondition(
+            index.blocks.last?.endOffset == segment.endOffset,
+            "the index must reach the segment's end, or readers reject it"
+        )
         index.aborted = aborted.sorted { $0.key < $1.key }.map(\.value)
         let bytes = SegmentCipher(segment).seal(index.encoded, block: nil)
         segment.indexChecksum = CRC32C.of(bytes)

@@ -114,6 +114,10 @@ final class RewriteJob {
     }
 
     private func commit() {
+        precondition(
+            new.last?.endOffset == old.last?.endOffset,
+            "a rewrite must end where the replaced segments do"
+        )
         let command = RemoteLogCommand.replace(new, from: start, compaction: compactor?.compaction)
         scope.verify(new[...], else: done) { [self] in
             scope.propose(command, confirming: policy, then: done)
