@@ -84,7 +84,7 @@ extension OperationOutcome {
 
     /// The errors that promise that the request had no effect.
     private static let refusals = [
-        "etcdserver: no leader", "etcdserver: too many requests",
+        "etcdserver: no leader", "etcdserver: too many requests", "etcdserver: server stopped",
         "etcdserver: the keyspace is halted", "etcdserver: rpc not supported for learner",
         "martlet: no node with a replica of the keyspace is available",
         "martlet: the node has not caught up", "martlet: this member cannot read a value",
