@@ -94,9 +94,15 @@ public final class CacheFront: ProtocolFront {
             switch note {
             case .bus(let id, let segment):
                 router.send(to: .home) { $0.bus?.receive(segment, on: id, from: peer) }
-            case .cache(.link(let id, let message, let shard)):
+            case .cache(.link(let id, let signal, let shard, let isFromOrigin)):
+                let key = LinkKey(
+                    peer: peer,
+                    channel: UInt64(shard),
+                    id: id,
+                    isOrigin: !isFromOrigin
+                )
                 router.send(to: ShardID(Int(shard) % router.shardCount)) {
-                    $0.links.receive(message, on: id, of: shard, from: peer, for: $0)
+                    $0.links.receive(signal, on: key, for: $0)
                 }
             case .cache(let note):
                 router.send(to: .home) { $0.keeper?.receive(note, from: peer) }

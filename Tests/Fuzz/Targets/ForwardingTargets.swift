@@ -30,7 +30,8 @@ extension FuzzTarget {
         stream.send(request)
         let report = KeyspaceReport(leader: NodeID(2), alarms: ["NOSPACE"], readFailure: "no")
         let bodies: [ForwardingMessage.Body] =
-            stream.takeSegments(at: .zero).map { .request(token: 3, $0) } + [.report(report)]
+            stream.takeSegments(at: .zero).map { .link(.segment($0, token: 3), isFromOrigin: true) }
+            + [.report(report)]
         return [request, response.encoded]
             + bodies.map { ForwardingMessage(group: GroupID(9), id: 7, body: $0).encoded }
     }
@@ -43,7 +44,7 @@ extension FuzzTarget {
             (try? ForwardingMessage(decoding: note.encoded)) == note,
             "\(note) came back changed"
         )
-        guard case .request(_, let segment) = note.body else { return }
+        guard case .link(.segment(let segment, _), _) = note.body else { return }
         var stream = ReliableStream(at: .zero)
         guard let messages = try? stream.receive(segment, at: .zero) else { return }
         for message in messages { checkMessage(message, run) }

@@ -64,7 +64,7 @@ final class ForwardingCluster {
     /// The node that the last link was accepted by.
     var holder: Node {
         let accept = history.last {
-            if case .accept? = (try? ForwardingMessage(decoding: $0.note))?.body {
+            if case .link(.accept, _)? = (try? ForwardingMessage(decoding: $0.note))?.body {
                 true
             } else {
                 false

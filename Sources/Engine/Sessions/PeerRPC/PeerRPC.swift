@@ -2,7 +2,7 @@ public import MartletBytes
 internal import MartletEnvironment
 public import MartletModel
 
-/// One shard's endpoint for messages, calls and streams between the fronts and features of two nodes.
+/// One shard's endpoint for messages, calls and links between the fronts and features of two nodes.
 ///
 /// Notes may be lost, duplicated or late. Any shard can send them, but most arrive on the home shard, so
 /// most methods are served and called there. The type does no I/O, and is deterministic given its clock.

@@ -1,48 +1,59 @@
 public import MartletBytes
-internal import MartletEnvironment
-public import MartletModel
+internal import MartletModel
 
-/// A ``ReliableStream`` to another node, whose output is batched until ``PeerRPC/flush()``.
-public final class PeerStream: FlushableSession {
+/// The ``ReliableStream`` of a link in a ``LinkTable``; its output is batched until ``PeerRPC/flush()``.
+public class PeerStream: FlushableSession {
+    public enum Phase: Sendable {
+        /// Messages are queued, and none is transmitted.
+        case opening
+        case established, closed
+    }
+
     public var isFlushScheduled = false
-    public private(set) var isClosed = false
+    public let key: LinkKey
+    public let throttle = LinkThrottle()
+    public private(set) var phase = Phase.opening
 
-    /// While true, messages are queued and nothing is transmitted.
-    public var isPaused = false
+    /// The position in the stream at which the last message ends.
+    public private(set) var sentBytes = 0
 
+    let openedAt: Instant
+    private(set) var token: UInt64 = 0
     private unowned let rpc: PeerRPC
-    private let peer: NodeID
     private let now: () -> Instant
-    private let encode: (ReliableStream.Segment) -> ByteSlice
+    private let encode: (LinkSignal, LinkKey) -> ByteSlice?
     private var stream: ReliableStream
 
-    /// `wrap` makes a segment's message; a `now` that is coarser than the clock saves acknowledgements.
-    public init<Message: PeerMessage>(
-        to peer: NodeID,
+    init(
+        _ key: LinkKey,
         over rpc: PeerRPC,
-        now: (() -> Instant)? = nil,
-        wrap: @escaping (ReliableStream.Segment) -> Message
+        now: @escaping () -> Instant,
+        encode: @escaping (LinkSignal, LinkKey) -> ByteSlice?
     ) {
-        let now = now ?? { [clock = rpc.clock] in clock.now }
-        (self.peer, self.now) = (peer, now)
+        (self.key, self.now, self.encode) = (key, now, encode)
         self.rpc = rpc
-        encode = { wrap($0).encoded }
-        stream = ReliableStream(at: now())
+        openedAt = now()
+        stream = ReliableStream(at: openedAt)
     }
 
     /// The bytes that the peer has not acknowledged.
     public var bufferedBytes: Int { stream.bufferedBytes }
 
+    /// The position up to which messages have been acknowledged, or discarded by closing.
+    public var releasedBytes: Int { sentBytes - bufferedBytes }
+
     /// Whether the stream has stalled for that long, or for two heartbeats if the peer is known to be away.
-    public func hasStalled(for nanoseconds: UInt64, isPeerAway: Bool) -> Bool {
+    public func hasStalled(for nanoseconds: UInt64, isPeerAway: Bool = false) -> Bool {
         let limit = max(isPeerAway ? 0 : nanoseconds, 2 * ReliableStream.heartbeatNanoseconds)
         return now() >= stream.stalledSince + limit
     }
 
     /// Queues a message, unless the stream is closed.
     public func send(_ message: ByteSlice) {
-        guard !isClosed else { return }
+        guard phase != .closed else { return }
+        let formerBytes = stream.bufferedBytes
         stream.send(message)
+        sentBytes += stream.bufferedBytes - formerBytes
         scheduleFlush()
     }
 
@@ -52,20 +63,31 @@ public final class PeerStream: FlushableSession {
         scheduleFlush()
     }
 
+    /// Transmits what is due.
+    public func flush() {
+        guard phase == .established else { return }
+        for var segment in stream.takeSegments(at: now()) {
+            segment.acknowledged = throttle.acknowledgement(of: segment.acknowledged)
+            guard let note = encode(.segment(segment, token: token), key) else { continue }
+            rpc.send(note: note, to: key.peer)
+        }
+    }
+
+    func establish(token: UInt64) { (phase, self.token) = (.established, token) }
+
     /// Returns the messages that the segment completes; the stream must be closed if it throws.
-    public func receive(_ segment: ReliableStream.Segment) throws(DecodeError) -> [ByteSlice] {
+    func receive(_ segment: ReliableStream.Segment) throws(DecodeError) -> [ByteSlice] {
         rpc.streams.schedule(self)
         return try stream.receive(segment, at: now())
     }
 
-    /// Transmits what is due; the owner also calls it at every tick.
-    public func flush() {
-        guard !isClosed, !isPaused else { return }
-        for segment in stream.takeSegments(at: now()) { rpc.send(note: encode(segment), to: peer) }
+    func tick() {
+        if throttle.advance(to: now()) { stream.requestHeartbeat() }
+        flush()
     }
 
     /// Discards the buffered messages, and transmits nothing more.
-    public func close() { (isClosed, stream) = (true, ReliableStream(at: now())) }
+    func close() { (phase, stream) = (.closed, ReliableStream(at: now())) }
 
     private func scheduleFlush() {
         rpc.streams.schedule(self)

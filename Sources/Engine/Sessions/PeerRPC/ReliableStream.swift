@@ -9,6 +9,9 @@ public import MartletModel
 /// once, and only after all earlier ones. The type does no I/O and reads no clock.
 public struct ReliableStream {
     public struct Segment: Equatable, Sendable {
+        /// A heartbeat that acknowledges nothing.
+        public static let empty = Segment(acknowledged: 0, sequence: 0, payload: .empty)
+
         /// The number of segments that the sender of this one has received without a gap.
         public var acknowledged: UInt64
 

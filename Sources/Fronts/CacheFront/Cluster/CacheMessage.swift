@@ -10,15 +10,6 @@ internal import MartletSessions
 enum CacheMessage: PeerMessage, Equatable, Sendable {
     static let kind = PeerMessageKind.cache
 
-    enum LinkMessage: Equatable, Sendable {
-        case open
-        case request(ReliableStream.Segment)
-        case response(ReliableStream.Segment)
-
-        /// The link is unknown to the node that it leads to.
-        case reset
-    }
-
     enum Notice: Equatable, Sendable {
         /// A new owner asks for a `released` message.
         case releaseWanted
@@ -36,8 +27,8 @@ enum CacheMessage: PeerMessage, Equatable, Sendable {
         case flushed
     }
 
-    /// `shard` is the one that opened the link.
-    case link(UInt64, LinkMessage, shard: UInt8)
+    /// `shard` is the one that opened the link. The target accepts it with a heartbeat.
+    case link(UInt64, LinkSignal, shard: UInt8, isFromOrigin: Bool)
     case notice(Notice, senderEpoch: UInt64?)
 
     /// A segment of the `KeyHandover` to the tenures that began in this epoch.
@@ -55,12 +46,11 @@ enum CacheMessage: PeerMessage, Equatable, Sendable {
         case 0 where number <= 1: self = try notice(number == 0 ? .flushWanted : .flushed)
         case 0 where number == 2:
             self = try .keys(epoch: reader.varint(), ReliableStream.Segment(from: &reader))
-        case 1: self = .link(number, .open, shard: shard)
-        case 2:
-            self = .link(number, .request(try ReliableStream.Segment(from: &reader)), shard: shard)
-        case 3:
-            self = .link(number, .response(try ReliableStream.Segment(from: &reader)), shard: shard)
-        case 4: self = .link(number, .reset, shard: shard)
+        case 1: self = .link(number, .open, shard: shard, isFromOrigin: true)
+        case 2, 3:
+            let segment = try ReliableStream.Segment(from: &reader)
+            self = .link(number, .segment(segment), shard: shard, isFromOrigin: kind & 7 == 2)
+        case 4: self = .link(number, .close(), shard: shard, isFromOrigin: false)
         case 5: self = try notice(.releaseWanted)
         case 6: self = try notice(.released(epoch: number))
         case 7: self = try notice(.leaseLost)
@@ -71,11 +61,14 @@ enum CacheMessage: PeerMessage, Equatable, Sendable {
     var encoded: ByteSlice {
         let (kind, number, epoch, segment): (UInt8, UInt64, UInt64?, ReliableStream.Segment?) =
             switch self {
-            case .link(let id, .open, let shard): (1 | shard << 3, id, nil, nil)
-            case .link(let id, .request(let segment), let shard): (2 | shard << 3, id, nil, segment)
-            case .link(let id, .response(let segment), let shard):
-                (3 | shard << 3, id, nil, segment)
-            case .link(let id, .reset, let shard): (4 | shard << 3, id, nil, nil)
+            case .link(let id, let signal, let shard, let isFromOrigin):
+                switch signal {
+                case .open: (1 | shard << 3, id, nil, nil)
+                case .segment(let segment, _):
+                    ((isFromOrigin ? 2 : 3) | shard << 3, id, nil, segment)
+                case .accept: (3 | shard << 3, id, nil, .empty)
+                case .refuse, .close: (4 | shard << 3, id, nil, nil)
+                }
             case .notice(.releaseWanted, let epoch): (5, 0, epoch, nil)
             case .notice(.released(let released), let epoch): (6, released, epoch, nil)
             case .notice(.leaseLost, let epoch): (7, 0, epoch, nil)

@@ -13,36 +13,29 @@ final class KeyHandover {
     private static let pageBytes = 256 << 10
     private static let bufferedBytesMax = 2 * ReliableStream.windowBytes
 
-    private final class Transfer {
-        let peer: NodeID
-        let epoch: UInt64
-        let stream: PeerStream
-        let isOutgoing: Bool
-
-        /// The tenants that still have keys to send.
-        var tenants: [TenantID] = []
-
-        init(with peer: NodeID, in epoch: UInt64, isOutgoing: Bool, over rpc: PeerRPC) {
-            (self.peer, self.epoch, self.isOutgoing) = (peer, epoch, isOutgoing)
-            stream = PeerStream(to: peer, over: rpc) { CacheMessage.keys(epoch: epoch, $0) }
-            stream.isPaused = isOutgoing
-        }
-    }
+    /// A link whose ID is the epoch, and whose state is the tenants that still have keys to send.
+    private typealias Transfer = ServiceLink<[TenantID]>
 
     private let node: CacheNode
-    private let peers: PeerRPC
     private let isConnected: (NodeID) -> Bool
-    private var transfers: [Transfer] = []
+    private let transfers: LinkTable<[TenantID]>
 
     /// The latest planned change: its epoch, the nodes that give up partitions, and when they must have begun.
     private var plan: (epoch: UInt64, senders: [NodeID], until: Instant)?
 
     init(on node: CacheNode, over peers: PeerRPC, isConnected: @escaping (NodeID) -> Bool) {
-        (self.node, self.peers) = (node, peers)
+        self.node = node
         self.isConnected = isConnected
+        transfers = LinkTable(.request, over: peers) { signal, key in
+            signal.segment.map { CacheMessage.keys(epoch: key.id, $0).encoded }
+        }
+        transfers.onClose = { [unowned self] transfer, _ in
+            for tenant in transfer.state { node.state.withLock { $0.dropKeys(of: tenant) } }
+            withholdRelease()
+        }
     }
 
-    var isSending: Bool { transfers.contains(where: \.isOutgoing) }
+    var isSending: Bool { transfers.all.contains(where: \.key.isOrigin) }
 
     /// Whether keys of a planned change may be on their way between any two nodes.
     func isPlanUnderWay(at now: Instant) -> Bool {
@@ -70,9 +63,10 @@ final class KeyHandover {
         for tenant in tenants {
             let (old, new) = (former.owner(of: tenant), latest.owner(of: tenant))
             guard old != new else { continue }
-            for transfer in transfers { transfer.tenants.removeAll { $0 == tenant } }
+            for transfer in transfers.all { transfer.state.removeAll { $0 == tenant } }
             if old?.node == own, let new, new.node != own, new.since == former.epoch + 1 {
-                transfer(with: new.node, in: new.since, isOutgoing: true).tenants.append(tenant)
+                let known = transfer(with: new.node, in: new.since)
+                (known ?? transfers.open(to: new.node, id: new.since, [])).state.append(tenant)
             } else {
                 node.state.withLock { $0.dropKeys(of: tenant) }
             }
@@ -82,7 +76,10 @@ final class KeyHandover {
 
     /// A node that asks for a release knows of its new tenures, and so accepts their keys.
     func noteWaiting(_ peer: NodeID) {
-        for transfer in transfers where transfer.peer == peer { transfer.stream.isPaused = false }
+        for transfer in transfers.all where transfer.key.peer == peer && transfer.phase == .opening
+        {
+            transfers.receive(.accept(), on: transfer.key)
+        }
     }
 
     func receive(_ segment: ReliableStream.Segment, in epoch: UInt64, from peer: NodeID) {
@@ -91,18 +88,20 @@ final class KeyHandover {
         let isAwaited =
             !segment.payload.isEmpty
             && node.state.withLock { $0.leases.awaitKeys(from: peer, in: epoch, until: until) }
-        guard isAwaited || transfers.contains(where: { $0.peer == peer && $0.epoch == epoch })
-        else { return }
-        let transfer = transfer(with: peer, in: epoch, isOutgoing: false)
-        do throws(DecodeError) {
-            for page in try transfer.stream.receive(segment) {
-                let keys = try KeyPage(decoding: page)
-                node.state.withLock { $0.restore(keys, in: epoch, at: now) }
+        let key =
+            transfer(with: peer, in: epoch)?.key ?? LinkKey(peer: peer, id: epoch, isOrigin: false)
+        if isAwaited { transfers.receive(.open, on: key, accepting: { [] }) }
+        transfers.receive(
+            .segment(segment),
+            on: key,
+            deliver: { pages, transfer in
+                for page in pages {
+                    let keys = try KeyPage(decoding: page)
+                    node.state.withLock { $0.restore(keys, in: epoch, at: now) }
+                }
+                send(transfer)
             }
-        } catch {
-            transfer.stream.close()
-        }
-        send(transfer)
+        )
     }
 
     func tick(at now: Instant) {
@@ -110,26 +109,18 @@ final class KeyHandover {
             let deadline: Instant = now + PartitionLeases.handoverNanoseconds
             node.state.withLock { $0.leases.stopAwaitingKeys(from: sender, by: deadline) }
         }
-        guard !transfers.isEmpty else { return }
-        for transfer in transfers {
+        transfers.tick { transfer in
             send(transfer)
-            let stream = transfer.stream
-            let isDone = transfer.tenants.isEmpty && stream.bufferedBytes == 0
-            let limit: UInt64 = stallLimit(with: transfer.peer, in: transfer.epoch)
-            if transfer.isOutgoing && isDone || stream.hasStalled(for: limit, isPeerAway: false)
-                || !transfer.isOutgoing && !node.state.read({ $0.leases.isAcquiring })
-            {
-                stream.sendHeartbeat()
-                stream.flush()
-                stream.close()
-            }
-            stream.flush()
+            let isDone: Bool =
+                transfer.key.isOrigin
+                ? transfer.state.isEmpty && transfer.bufferedBytes == 0
+                : !node.state.read { $0.leases.isAcquiring }
+            let limit: UInt64 = stallLimit(with: transfer.key.peer, in: transfer.key.id)
+            guard isDone || transfer.hasStalled(for: limit) else { return true }
+            transfer.sendHeartbeat()
+            transfer.flush()
+            return false
         }
-        for tenant in transfers.filter(\.stream.isClosed).flatMap(\.tenants) {
-            node.state.withLock { $0.dropKeys(of: tenant) }
-        }
-        transfers.removeAll(where: \.stream.isClosed)
-        withholdRelease()
     }
 
     private func stallLimit(with peer: NodeID, in epoch: UInt64) -> UInt64 {
@@ -137,31 +128,27 @@ final class KeyHandover {
             ? PartitionLeases.patienceNanoseconds : PartitionLeases.handoverNanoseconds
     }
 
-    private func transfer(with peer: NodeID, in epoch: UInt64, isOutgoing: Bool) -> Transfer {
-        if let known = transfers.first(where: { $0.peer == peer && $0.epoch == epoch }) {
-            return known
-        }
-        transfers.append(Transfer(with: peer, in: epoch, isOutgoing: isOutgoing, over: peers))
-        return transfers[transfers.count - 1]
+    private func transfer(with peer: NodeID, in epoch: UInt64) -> Transfer? {
+        transfers.all.first { $0.key.peer == peer && $0.key.id == epoch }
     }
 
     private func send(_ transfer: Transfer) {
-        while let tenant = transfer.tenants.last, !transfer.stream.isClosed,
-            transfer.stream.bufferedBytes < Self.bufferedBytesMax
+        while let tenant = transfer.state.last,
+            transfer.bufferedBytes < Self.bufferedBytesMax
         {
             let now = node.now()
             let page = node.state.withLock {
                 $0.takeKeys(of: tenant, byteCount: Self.pageBytes, at: now)
             }
             guard let page else { return }
-            if page.isLast { transfer.tenants.removeLast() }
+            if page.isLast { transfer.state.removeLast() }
             guard !page.keys.isEmpty else { continue }
-            transfer.stream.send(page.encoded)
+            transfer.send(page.encoded)
         }
     }
 
     private func withholdRelease() {
-        let epoch = transfers.filter(\.isOutgoing).map(\.epoch).min()
+        let epoch = transfers.all.filter(\.key.isOrigin).map(\.key.id).min()
         node.state.withLock { $0.leases.unsentEpoch = epoch }
     }
 }

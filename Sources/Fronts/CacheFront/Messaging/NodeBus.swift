@@ -6,6 +6,7 @@ internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
 internal import MartletSessions
+internal import MartletSystemKeyspaces
 
 /// Carries subscription counts, published messages and questions between the nodes, on the home shard.
 ///
@@ -19,34 +20,21 @@ final class NodeBus {
     /// How long a link may stall, and how long commands wait for one to a node that is reachable.
     private static let patienceNanoseconds: UInt64 = 3_000_000_000
 
-    private final class Link {
-        let id: UInt64
-        let stream: PeerStream
+    private typealias Link = ServiceLink<State>
 
+    private struct State {
         /// The peer's counts, until they are complete.
         var staged: [Topic: Int]? = [:]
         var questions: [UInt64: Answer] = [:]
 
         /// The published messages that the peer may lack, each with the `sentBytes` after it.
         var unacknowledged: [(end: Int, tenant: TenantID, lease: BudgetLease)] = []
-        private(set) var sentBytes = 0
-
-        init(id: UInt64, to peer: NodeID, over rpc: PeerRPC) {
-            self.id = id
-            stream = PeerStream(to: peer, over: rpc) { CacheNote.bus(link: id, $0) }
-        }
-
-        func send(_ frame: ByteSlice) {
-            let formerBytes = stream.bufferedBytes
-            stream.send(frame)
-            sentBytes += stream.bufferedBytes - formerBytes
-        }
     }
 
     private final class Peer {
         let id: NodeID
         var link: Link?
-        var lastLinkID: UInt64 = 0
+        var hasBeenLinked = false
 
         /// Since when the node has been reachable, and its counts unknown.
         var awaitedSince: Instant?
@@ -60,6 +48,7 @@ final class NodeBus {
     private let context: FrontContext
     private let node: CacheNode
     private let router: Router<CacheFront>
+    private let links: LinkTable<State>
 
     /// The other nodes that have a bus, in order.
     private var peers: [Peer] = []
@@ -76,27 +65,31 @@ final class NodeBus {
 
     init(_ context: FrontContext, node: CacheNode, router: Router<CacheFront>) {
         (self.context, self.node, self.router) = (context, node, router)
+        links = LinkTable(.firstSegment, over: context.peers) {
+            CacheNote.bus(link: $1.id, $0.segment).encoded
+        }
+        links.isExclusive = true
+        links.onEstablish = { [unowned self] in greet(on: $0) }
+        links.onClose = { [unowned self] link, _ in forget(link) }
     }
 
     func tick() {
         followMetadata()
         guard isUsed else { return }
         let (now, monitor) = (now, context.shard.controlPlane.monitor)
+        links.tick {
+            context.host.isConnected(to: $0.key.peer)
+                && !$0.hasStalled(for: Self.patienceNanoseconds)
+        }
         for peer in peers {
             let (isConnected, isHeard) = (
                 context.host.isConnected(to: peer.id), !monitor.isSilent(peer.id)
             )
-            let hasStalled = peer.link?.stream.hasStalled(
-                for: Self.patienceNanoseconds,
-                isPeerAway: false
-            )
-            if !isConnected || hasStalled == true { drop(peer) }
             if peer.link == nil, isConnected, isHeard, context.shard.node < peer.id {
-                open(context.peers.pending.makeID(), to: peer)
+                links.open(to: peer.id, State())
             }
-            peer.link?.stream.flush()
-            let isSynced = peer.link != nil && peer.link?.staged == nil
-            let isAwaited = !isSynced && isHeard && (isConnected || peer.lastLinkID == 0)
+            let isSynced = peer.link != nil && peer.link?.state.staged == nil
+            let isAwaited = !isSynced && isHeard && (isConnected || !peer.hasBeenLinked)
             peer.awaitedSince = isAwaited ? peer.awaitedSince ?? now : nil
         }
         let hasMajority = monitor.reachesMajority
@@ -111,7 +104,10 @@ final class NodeBus {
         disconnectSubscribers(of: nil, since: now)
     }
 
-    func close() { (peers, shardAnswers) = ([], [:]) }
+    func close() {
+        for link in links.all { link.state = State() }
+        (peers, shardAnswers) = ([], [:])
+    }
 
     /// Tells the other nodes this node's counts of some topics.
     func announce(_ topics: [Topic]) {
@@ -127,26 +123,26 @@ final class NodeBus {
                 peer.missed[frame.tenant] = now
                 continue
             }
-            guard link.staged != nil || matches.contains(where: { $0[peer.id] != nil }) else {
+            guard link.state.staged != nil || matches.contains(where: { $0[peer.id] != nil }) else {
                 continue
             }
             encoded = encoded ?? frame.encoded
             link.send(encoded ?? .empty)
-            link.unacknowledged.append((link.sentBytes, frame.tenant, lease))
+            link.state.unacknowledged.append((link.sentBytes, frame.tenant, lease))
         }
     }
 
     /// Gathers the answers of every shard of every node that is reachable.
     func ask(_ question: BusFrame, completion: @escaping Answer) {
-        let links = peers.compactMap(\.link)
-        let collector = ResultCollector<[ByteSlice]>(count: links.count + 1) {
+        let linked = peers.compactMap(\.link)
+        let collector = ResultCollector<[ByteSlice]>(count: linked.count + 1) {
             completion(Array($0.joined()))
         }
         var question = question
         lastQuestion += 1
         question.number = lastQuestion
-        for (index, link) in links.enumerated() {
-            link.questions[question.number] = { collector.set($0, at: index + 1) }
+        for (index, link) in linked.enumerated() {
+            link.state.questions[question.number] = { collector.set($0, at: index + 1) }
             link.send(question.encoded)
         }
         askShards(question) { collector.set($0, at: 0) }
@@ -154,25 +150,15 @@ final class NodeBus {
 
     func receive(_ segment: ReliableStream.Segment?, on id: UInt64, from sender: NodeID) {
         followMetadata()
-        guard let peer = peers.first(where: { $0.id == sender }) else { return }
-        guard let segment else { return peer.link?.id == id ? drop(peer) : () }
-        // A link that has been answered before belongs to an earlier run of this node.
-        if sender < context.shard.node, id > peer.lastLinkID, segment.acknowledged == 0 {
-            open(id, to: peer)
+        guard peers.contains(where: { $0.id == sender }) else { return }
+        let key = LinkKey(peer: sender, id: id, isOrigin: context.shard.node < sender)
+        links.receive(LinkSignal(segment), on: key) {
+            State()
+        } deliver: { messages, link in
+            for bytes in messages { receive(try BusFrame(decoding: bytes), on: link, from: sender) }
+            let count = link.state.unacknowledged.prefix { $0.end <= link.releasedBytes }.count
+            link.state.unacknowledged.removeFirst(count)
         }
-        guard let link = peer.link, link.id == id else {
-            return context.peers.send(CacheNote.bus(link: id, nil), to: sender)
-        }
-        do throws(DecodeError) {
-            for bytes in try link.stream.receive(segment) {
-                receive(try BusFrame(decoding: bytes), on: link, from: sender)
-            }
-        } catch {
-            return drop(peer)
-        }
-        let acknowledged = link.sentBytes - link.stream.bufferedBytes
-        let count = link.unacknowledged.prefix { $0.end <= acknowledged }.count
-        link.unacknowledged.removeFirst(count)
     }
 
     private func receive(_ frame: BusFrame, on link: Link, from peer: NodeID) {
@@ -180,17 +166,17 @@ final class NodeBus {
         case .count:
             guard let topic = frame.topic else { return }
             let count = Int(UInt32(clamping: frame.number >> 2))
-            if link.staged == nil { audience.update(topic, on: peer) { _ in count } }
-            link.staged?[topic] = count
+            if link.state.staged == nil { audience.update(topic, on: peer) { _ in count } }
+            link.state.staged?[topic] = count
         case .synced:
-            for (topic, count) in link.staged.take() ?? [:] {
+            for (topic, count) in link.state.staged.take() ?? [:] {
                 audience.update(topic, on: peer) { _ in count }
             }
         case .missed:
             let now = now.number
             disconnectSubscribers(of: frame.tenant, since: Instant(now - min(now, frame.number)))
         case .publish: _ = deliver(frame)
-        case .answer: link.questions.removeValue(forKey: frame.number)?(frame.words)
+        case .answer: link.state.questions.removeValue(forKey: frame.number)?(frame.words)
         case .barrier, .clients, .release, .replicas, .endpoint:
             askShards(frame) {
                 link.send(BusFrame(verb: .answer, number: frame.number, words: $0).encoded)
@@ -240,15 +226,15 @@ final class NodeBus {
         let ids = shard.peers.sorted().filter { id in
             image.node(id).map { $0.level >= .safeDefaults } == true
         }
-        for peer in peers where !ids.contains(peer.id) { drop(peer) }
+        for link in links.all where !ids.contains(link.key.peer) { links.close(link) }
         peers = ids.map { id in peers.first { $0.id == id } ?? Peer(id) }
         for peer in peers { peer.missed = peer.missed.filter { image.tenancy[$0.key] != nil } }
     }
 
-    private func open(_ id: UInt64, to peer: Peer) {
-        drop(peer)
-        let (link, now) = (Link(id: id, to: peer.id, over: context.peers), now.number)
-        (peer.link, peer.lastLinkID) = (link, id)
+    private func greet(on link: Link) {
+        guard let peer = peers.first(where: { $0.id == link.key.peer }) else { return }
+        let now = now.number
+        (peer.link, peer.hasBeenLinked) = (link, true)
         for topic in audience.topics(on: context.shard.node) { link.send(countFrame(topic)) }
         for (tenant, time) in peer.missed.sorted(by: { $0.key < $1.key }) {
             link.send(BusFrame(verb: .missed, tenant: tenant, number: now - time.number).encoded)
@@ -256,16 +242,14 @@ final class NodeBus {
         link.send(BusFrame(verb: .synced).encoded)
     }
 
-    private func drop(_ peer: Peer) {
-        guard let link = peer.link.take() else { return }
-        link.stream.close()
-        for message in exchange(&link.unacknowledged, with: []) {
+    private func forget(_ link: Link) {
+        guard let peer = peers.first(where: { $0.link === link }) else { return }
+        peer.link = nil
+        for message in exchange(&link.state.unacknowledged, with: []) {
             peer.missed[message.tenant] = now
         }
         for topic in audience.topics(on: peer.id) { audience.update(topic, on: peer.id) { _ in 0 } }
-        for (_, answer) in exchange(&link.questions, with: [:]).sorted(by: { $0.key < $1.key }) {
-            answer([])
-        }
+        for answer in exchange(&link.state.questions, with: [:]).valuesByKey { answer([]) }
     }
 
     private func countFrame(_ topic: Topic) -> ByteSlice {

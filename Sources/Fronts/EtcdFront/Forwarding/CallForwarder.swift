@@ -198,7 +198,7 @@ final class CallForwarder: CallHandler {
             return false
         }
         forwarded[call.id]?.link = link
-        link.callCount += 1
+        link.state.callCount += 1
         let now = context.moment
         var caller = call.caller
         // A node of an earlier release cannot read an unchecked caller's host.
@@ -223,7 +223,7 @@ final class CallForwarder: CallHandler {
         guard let link = forwarded[call.id]?.link else { return nil }
         forwarded[call.id]?.link = nil
         forwarded[call.id]?.isPaused = false
-        link.callCount -= 1
+        link.state.callCount -= 1
         return link
     }
 

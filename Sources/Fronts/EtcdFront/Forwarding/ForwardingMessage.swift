@@ -10,23 +10,8 @@ struct ForwardingMessage: PeerMessage, Equatable, Sendable {
     static let kind = PeerMessageKind.keyspaceForwarding
 
     enum Body: Equatable, Sendable {
-        /// The origin asks for a link.
-        case connect
-
-        /// The holder has created the link. It never issues a token twice, even across restarts.
-        case accept(token: UInt64)
-
-        /// The holder has no usable replica, or is shutting down.
-        case refuse
-
-        case request(token: UInt64, ReliableStream.Segment)
-        case response(token: UInt64, HolderState, ReliableStream.Segment)
-
-        /// The origin has closed the link, or does not know it.
-        case close(token: UInt64)
-
-        /// The holder has closed the link, or does not know it.
-        case reset(token: UInt64)
+        /// A holder refuses a link if it has no usable replica, or is shutting down.
+        case link(LinkSignal, isFromOrigin: Bool)
 
         /// The origin asks for the keyspace's state, optionally after a linearizable read.
         case query(isLinearizable: Bool)
@@ -44,6 +29,9 @@ struct ForwardingMessage: PeerMessage, Equatable, Sendable {
     /// The link or query; the origin never uses an ID twice for a group, even across restarts.
     var id: UInt64
     var body: Body
+
+    /// Only a holder's segments have it.
+    var holderState: HolderState?
 }
 
 /// A holder's condition, which it sends with every segment.
@@ -71,19 +59,19 @@ extension ForwardingMessage {
         }
         group = GroupID(try reader.varint())
         id = try reader.varint()
-        switch try reader.enumeration(Kind.self) {
-        case .connect: body = .connect
-        case .accept: body = .accept(token: try reader.varint())
-        case .refuse: body = .refuse
-        case .released: body = .released
-        case .request:
-            body = try .request(token: reader.varint(), ReliableStream.Segment(from: &reader))
-        case .response:
+        let kind = try reader.enumeration(Kind.self)
+        switch kind {
+        case .connect: body = .link(.open, isFromOrigin: true)
+        case .accept: body = .link(.accept(token: try reader.varint()), isFromOrigin: false)
+        case .refuse: body = .link(.refuse, isFromOrigin: false)
+        case .request, .response:
             let token = try reader.varint()
-            let state = try reader.enumeration(HolderState.self)
-            body = .response(token: token, state, try ReliableStream.Segment(from: &reader))
-        case .close: body = .close(token: try reader.varint())
-        case .reset: body = .reset(token: try reader.varint())
+            if kind == .response { holderState = try reader.enumeration(HolderState.self) }
+            let segment = try ReliableStream.Segment(from: &reader)
+            body = .link(.segment(segment, token: token), isFromOrigin: kind == .request)
+        case .close, .reset:
+            body = .link(.close(token: try reader.varint()), isFromOrigin: kind == .close)
+        case .released: body = .released
         case .query: body = .query(isLinearizable: try reader.flag())
         case .report: body = try .report(reader.flag() ? KeyspaceReport(from: &reader) : nil)
         }
@@ -94,27 +82,20 @@ extension ForwardingMessage {
         writer.byte(Self.kind.rawValue)
         writer.varints(group.number, id)
         switch body {
-        case .connect: writer.byte(Kind.connect.rawValue)
-        case .accept(let token):
+        case .link(.open, _): writer.byte(Kind.connect.rawValue)
+        case .link(.accept(let token), _):
             writer.byte(Kind.accept.rawValue)
             writer.varint(token)
+        case .link(.refuse, _): writer.byte(Kind.refuse.rawValue)
+        case .link(.segment(let segment, let token), let isFromOrigin):
+            writer.byte((isFromOrigin ? Kind.request : .response).rawValue)
+            writer.varint(token)
+            if let holderState { writer.byte(holderState.rawValue) }
+            segment.write(to: &writer)
+        case .link(.close(let token), let isFromOrigin):
+            writer.byte((isFromOrigin ? Kind.close : .reset).rawValue)
+            writer.varint(token)
         case .released: writer.byte(Kind.released.rawValue)
-        case .refuse: writer.byte(Kind.refuse.rawValue)
-        case .request(let token, let segment):
-            writer.byte(Kind.request.rawValue)
-            writer.varint(token)
-            segment.write(to: &writer)
-        case .response(let token, let state, let segment):
-            writer.byte(Kind.response.rawValue)
-            writer.varint(token)
-            writer.byte(state.rawValue)
-            segment.write(to: &writer)
-        case .close(let token):
-            writer.byte(Kind.close.rawValue)
-            writer.varint(token)
-        case .reset(let token):
-            writer.byte(Kind.reset.rawValue)
-            writer.varint(token)
         case .query(let isLinearizable):
             writer.byte(Kind.query.rawValue)
             writer.flag(isLinearizable)

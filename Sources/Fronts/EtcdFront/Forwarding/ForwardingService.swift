@@ -39,9 +39,11 @@ final class ForwardingService {
         // A proposal's timestamp must not be older than its request, or a lease would end early.
         context.readClock()
         switch note.body {
-        case .connect, .request, .close: inbound.receive(note, from: node)
-        case .accept, .refuse, .response, .reset:
-            dispatcher.forwarder.links.receive(note, from: node)
+        case .link(let signal, let isFromOrigin):
+            let (group, links) = (note.group.number, dispatcher.forwarder.links)
+            let key = LinkKey(peer: node, channel: group, id: note.id, isOrigin: !isFromOrigin)
+            if isFromOrigin { return inbound.receive(signal, on: key) }
+            links.receive(signal, on: key, from: note.holderState)
         case .query(let isLinearizable):
             inspector.answer(note, isLinearizable: isLinearizable, from: node)
         case .released: migrator.release(node, from: note.group, in: note.id)

@@ -8,18 +8,13 @@ internal import MartletSessions
 /// A keyspace has at most one current link, which takes new calls. A link whose holder is no longer the
 /// right choice is retired: it keeps its calls and closes after the last one.
 final class OutboundLinks {
-    /// The origin's end of a link, from its first `connect` on.
-    final class Link {
+    typealias Link = ServiceLink<State>
+
+    /// What the origin keeps for a link.
+    struct State {
         /// The calls that were sent on the link and have not ended.
         var callCount = 0
-
-        fileprivate let id: UInt64
-        fileprivate let group: GroupID
-        let holder: NodeID
-        fileprivate let createdAt: Instant
-
-        /// Nil until the holder has accepted.
-        fileprivate var transport: ForwardingLink?
+        fileprivate let charge: LinkCharge
 
         /// The best rank that the holder has had; the link is retired when it gets worse.
         fileprivate var rank: KeyspaceLocator.Rank
@@ -27,39 +22,13 @@ final class OutboundLinks {
         /// The holders that have failed just before this one was tried.
         fileprivate var failedHolders: [NodeID]
         fileprivate var usedAt: Instant
+
+        /// The last leader's term when the holder was chosen, or when it last had a leader.
+        fileprivate var term: Term
         fileprivate var leaderlessSince: Instant?
 
         /// Since when this node has known a leader while the holder has reported none.
         fileprivate var cutOffSince: Instant?
-
-        /// The last leader's term when the holder was chosen, or when it last had a leader.
-        fileprivate var term = Term.zero
-
-        fileprivate init(
-            id: UInt64,
-            group: GroupID,
-            holder: NodeID,
-            rank: KeyspaceLocator.Rank,
-            failedHolders: [NodeID],
-            createdAt: Instant,
-            usedAt: Instant
-        ) {
-            self.id = id
-            self.group = group
-            self.holder = holder
-            self.rank = rank
-            self.failedHolders = failedHolders
-            self.createdAt = createdAt
-            self.usedAt = usedAt
-        }
-
-        var seemsCutOff: Bool { cutOffSince != nil }
-        var bufferedBytes: Int { transport?.bufferedBytes ?? 0 }
-        var throttle: LinkThrottle? { transport?.throttle }
-
-        func send(_ content: ForwardedRequest.Content, of call: Call) {
-            transport?.send(ForwardedRequest(call: call.id.number, content: content).encoded)
-        }
     }
 
     /// The group has a new current link.
@@ -70,24 +39,29 @@ final class OutboundLinks {
     var onFailure: (Link) -> Void = { _ in }
 
     private let context: ShardContext
-    private let sender: NoteSender
     private let locator: KeyspaceLocator
-    private var byID: [UInt64: Link] = [:]
+    private let table: LinkTable<State>
     private var current: [GroupID: Link] = [:]
-
-    /// All links in order of creation; closed ones stay until the next tick.
-    private var ordered: [Link] = []
 
     /// Keyspaces whose holders have all failed; they are tried again after the next tick.
     private var exhausted: Set<GroupID> = []
 
     init(_ sender: NoteSender) {
-        self.sender = sender
         context = sender.context
         locator = KeyspaceLocator(context)
+        table = sender.makeLinks()
+        table.onEstablish = { [unowned self] link in
+            link.state.rank = locator.rank(of: link.holder, for: link.group)
+            onConnect(link.group)
+        }
+        table.onClose = { [unowned self] link, _ in
+            link.state.charge.settle(link)
+            retire(link)
+            if link.state.callCount > 0 { onFailure(link) }
+        }
     }
 
-    var count: Int { byID.count }
+    var count: Int { table.count }
 
     /// The link for a new call; if there is none yet, it starts to connect and returns nil.
     func link(to group: GroupID) -> Link? {
@@ -95,28 +69,30 @@ final class OutboundLinks {
             connect(to: group, avoiding: [], usedAt: context.now)
             return nil
         }
-        link.usedAt = context.now
-        guard link.transport != nil else { return nil }
+        link.state.usedAt = context.now
+        guard link.phase == .established else { return nil }
         // A write that is sent to a holder that has just died would have an unknown outcome.
         return retireIfOutranked(link) ? nil : link
     }
 
-    /// Handles a holder's note about a link.
-    func receive(_ note: ForwardingMessage, from node: NodeID) {
-        let link = byID[note.id].flatMap { $0.holder == node && $0.group == note.group ? $0 : nil }
-        switch note.body {
-        case .accept(let token):
-            guard let link else { return sender.reply(.close(token: token), to: note, of: node) }
-            if link.transport == nil { establish(link, note, token: token) }
-        case .refuse: if let link, link.transport == nil { fail(link) }
-        case .reset(let token): if let link, link.transport?.token == token { fail(link) }
-        case .response(let token, let state, let segment):
-            if let link, link.transport?.token == token { return receive(segment, state, on: link) }
-            // A heartbeat may overtake the `accept` of a link that is still connecting.
-            guard link == nil || link?.transport != nil else { return }
-            sender.reply(.close(token: token), to: note, of: node)
-        case .connect, .request, .close, .query, .report, .released: return
-        }
+    /// Handles a holder's signal; a segment comes with the holder's state.
+    func receive(_ signal: LinkSignal, on key: LinkKey, from state: HolderState?) {
+        table.receive(
+            signal,
+            on: key,
+            deliver: { messages, link in
+                switch state {
+                case .serving: (link.state.leaderlessSince, link.state.failedHolders) = (nil, [])
+                case .leaderless:
+                    link.state.leaderlessSince = link.state.leaderlessSince ?? context.now
+                case .draining: retire(link)
+                case nil: break
+                }
+                link.state.charge.settle(link)
+                context.requestTurn()
+                for bytes in messages { onResponse(try ForwardedResponse(decoding: bytes), link) }
+            }
+        )
     }
 
     /// Stops sending new calls on the link, and connects to another holder.
@@ -124,8 +100,8 @@ final class OutboundLinks {
         guard current[link.group] === link else { return }
         current[link.group] = nil
         // Those that failed for lack of a leader may have elected one since.
-        let failed = hasMissedElection(link) ? [] : link.failedHolders
-        connect(to: link.group, avoiding: failed + [link.holder], usedAt: link.usedAt)
+        let failed = hasMissedElection(link) ? [] : link.state.failedHolders
+        connect(to: link.group, avoiding: failed + [link.holder], usedAt: link.state.usedAt)
     }
 
     /// Sends new calls to `leader`, which must be an established holder, even if it has failed before.
@@ -137,22 +113,22 @@ final class OutboundLinks {
 
     /// Whether the link's holder has fallen silent or disconnected since it was chosen.
     func hasLostHolder(_ link: Link) -> Bool {
-        link.rank != .unreachable && locator.rank(of: link.holder, for: link.group) == .unreachable
+        link.state.rank != .unreachable
+            && locator.rank(of: link.holder, for: link.group) == .unreachable
     }
 
     /// Whether another node has won an election of which the link's holder reports nothing.
     func hasMissedElection(_ link: Link) -> Bool {
-        guard link.leaderlessSince != nil, let leader = context.shard.leader(of: link.group) else {
+        guard link.state.leaderlessSince != nil, let leader = context.shard.leader(of: link.group)
+        else {
             return false
         }
-        return leader.node != link.holder && leader.term > link.term
+        return leader.node != link.holder && leader.term > link.state.term
     }
 
     func tick() {
         exhausted.removeAll()
-        guard !ordered.isEmpty else { return }
-        ordered.removeAll { byID[$0.id] == nil }
-        for link in ordered where byID[link.id] != nil { tick(link) }
+        table.tick(keeping: review)
     }
 
     private func connect(to group: GroupID, avoiding failed: [NodeID], usedAt: Instant) {
@@ -166,70 +142,37 @@ final class OutboundLinks {
             exhausted.insert(group)
             return
         }
-        let link = Link(
-            id: sender.makeID(),
-            group: group,
-            holder: holder,
+        let state = State(
+            charge: LinkCharge(budget: context.budgets.requests, holder: context.holder(of: group)),
             rank: locator.rank(of: holder, for: group),
             failedHolders: failed,
-            createdAt: context.now,
-            usedAt: usedAt
+            usedAt: usedAt,
+            term: context.shard.lastTerm(of: group)
         )
-        link.term = context.shard.lastTerm(of: group)
-        byID[link.id] = link
-        current[group] = link
-        ordered.append(link)
-        sender.send(.connect, id: link.id, about: group, to: holder)
+        current[group] = table.open(to: holder, channel: group.number, state)
     }
 
-    private func establish(_ link: Link, _ note: ForwardingMessage, token: UInt64) {
-        link.rank = locator.rank(of: link.holder, for: link.group)
-        link.transport = ForwardingLink(
-            to: link.holder,
-            for: note,
-            token: token,
-            sender: sender,
-            budget: context.budgets.requests
-        ) { .request(token: token, $0) }
-        onConnect(link.group)
-    }
-
-    private func receive(_ segment: ReliableStream.Segment, _ state: HolderState, on link: Link) {
-        switch state {
-        case .serving: (link.leaderlessSince, link.failedHolders) = (nil, [])
-        case .leaderless: link.leaderlessSince = link.leaderlessSince ?? context.now
-        case .draining: retire(link)
-        }
-        do throws(DecodeError) {
-            for message in try link.transport?.receive(segment) ?? [] {
-                onResponse(try ForwardedResponse(decoding: message), link)
-            }
-        } catch {
-            fail(link)
-        }
-    }
-
-    private func tick(_ link: Link) {
+    /// Returns whether the link stays open.
+    private func review(_ link: Link) -> Bool {
         let now = context.now
-        if link.callCount > 0 {
-            link.usedAt = now
-        } else if current[link.group] !== link || now >= link.usedAt + Limits.linkIdleNanoseconds {
-            return close(link)
+        if link.state.callCount > 0 {
+            link.state.usedAt = now
+        } else if current[link.group] !== link {
+            return false
+        } else if now >= link.state.usedAt + Limits.linkIdleNanoseconds {
+            current[link.group] = nil
+            return false
         }
-        guard let transport = link.transport else {
-            let deadline = link.createdAt + context.settings.connectTimeoutNanoseconds
-            guard now < deadline else { return fail(link) }
-            return sender.send(.connect, id: link.id, about: link.group, to: link.holder)
-        }
-        if transport.hasTimedOut || isCutOff(link) { return fail(link) }
-        if let since = link.leaderlessSince {
+        guard link.phase == .established else { return true }
+        if link.hasTimedOut(in: context) || isCutOff(link) { return false }
+        if let since = link.state.leaderlessSince {
             if now >= since + context.settings.leaderlessNanoseconds || hasMissedElection(link) {
                 retire(link)
             }
         } else {
-            link.term = context.shard.lastTerm(of: link.group)
+            link.state.term = context.shard.lastTerm(of: link.group)
         }
-        transport.flush()
+        return true
     }
 
     /// Whether the keyspace goes on without the holder, which would leave its watches behind.
@@ -237,38 +180,35 @@ final class OutboundLinks {
     /// During a long election this node may still know the former leader, or learn of the next one before
     /// the holder reports it. The disagreement must therefore outlast a leader's announcement.
     private func isCutOff(_ link: Link) -> Bool {
-        guard link.leaderlessSince != nil, let leader = context.shard.leader(of: link.group)?.node,
+        guard link.state.leaderlessSince != nil,
+            let leader = context.shard.leader(of: link.group)?.node,
             leader != link.holder
         else {
-            link.cutOffSince = nil
+            link.state.cutOffSince = nil
             return false
         }
-        let since = link.cutOffSince ?? context.now
-        link.cutOffSince = since
+        let since = link.state.cutOffSince ?? context.now
+        link.state.cutOffSince = since
         return context.now >= since + 3 * context.settings.leaderlessNanoseconds
     }
 
     private func retireIfOutranked(_ link: Link) -> Bool {
         let rank = locator.rank(of: link.holder, for: link.group)
-        guard rank > link.rank else {
-            link.rank = rank
+        guard rank > link.state.rank else {
+            link.state.rank = rank
             return false
         }
         retire(link)
         return true
     }
+}
 
-    private func fail(_ link: Link) {
-        retire(link)
-        close(link)
-        if link.callCount > 0 { onFailure(link) }
-    }
+extension ServiceLink<OutboundLinks.State> {
+    var holder: NodeID { key.peer }
+    var seemsCutOff: Bool { state.cutOffSince != nil }
 
-    private func close(_ link: Link) {
-        byID[link.id] = nil
-        if current[link.group] === link { current[link.group] = nil }
-        if let transport = link.transport {
-            transport.close(sending: .close(token: transport.token))
-        }
+    func send(_ content: ForwardedRequest.Content, of call: Call) {
+        send(ForwardedRequest(call: call.id.number, content: content).encoded)
+        state.charge.settle(self)
     }
 }

@@ -3,9 +3,9 @@ internal import MartletModel
 /// Slows the peer of a link down, by acknowledging its segments later than they arrive.
 ///
 /// The peer stops once its window is full, and what it has queued stays in its own budget.
-final class LinkThrottle {
+public final class LinkThrottle {
     /// Keeps the link throttled until it is released.
-    final class Hold {}
+    public final class Hold {}
 
     /// One segment is acknowledged in this time, so that the peer neither retransmits nor times out.
     private static let stepNanoseconds: UInt64 = 150_000_000
@@ -15,7 +15,7 @@ final class LinkThrottle {
     private var acknowledged: UInt64 = 0
     private var nextStep = Instant.zero
 
-    func hold() -> Hold {
+    public func hold() -> Hold {
         let hold = current ?? Hold()
         current = hold
         return hold
