@@ -18,9 +18,10 @@ public struct EtcdStatus: Sendable, Equatable {
     /// etcd uses one code for several errors, so its protocol identifies them by their text (`rpctypes`).
     /// Only the start of a message counts, because the rest may quote a name that a user chose.
     public init(code: Int, message: String) {
-        let known = Self.reasons.filter { message.hasPrefix($0.key) }.map(\.value)
-        let reason = known.first { $0.code == code } ?? known.first ?? FailureReason(code: code)
-        self.init(reason, code: code, message: message)
+        let row =
+            Self.reasons.first { $0.value.code == code && message.hasPrefix($0.key) }
+            ?? Self.reasons.first { $0.value.code != code && message.hasPrefix($0.key) }
+        self.init(row?.value ?? FailureReason(code: code), code: code, message: message)
     }
 
     /// The starts of the messages that say more than their codes.

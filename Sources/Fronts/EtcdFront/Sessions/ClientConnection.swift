@@ -570,8 +570,8 @@ extension ClientConnection {
 
     func end(_ call: SlotID, _ status: GRPCStatus) {
         guard let entry = remove(call, status.code) else { return }
-        if status.isEtcdError,
-            status.reason == .unauthenticated || status.reason == .permissionDenied
+        if !isDirect, status.isEtcdError,
+            [.unauthenticated, .permissionDenied].contains(status.reason)
         {
             permits.release(acquiredBy: call)
             charges.didDeny(call)
