@@ -120,8 +120,8 @@ public final class ShardRuntime {
         for front in fronts { front.close() }
     }
 
-    /// Returns this shard's front of the given type, which must have been registered.
-    public func front<Front: ProtocolFront>(_ type: Front.Type) -> Front {
+    /// Returns this shard's front of the given class or protocol, which must have been registered.
+    public func front<Front>(_ type: Front.Type) -> Front {
         for case let front as Front in fronts { return front }
         preconditionFailure("\(type) is not registered")
     }

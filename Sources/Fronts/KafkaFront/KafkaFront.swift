@@ -1,4 +1,6 @@
+public import MartletAdministration
 internal import MartletBytes
+internal import MartletController
 internal import MartletCoordinatorService
 public import MartletGroups
 public import MartletModel
@@ -12,12 +14,12 @@ public import MartletTiering
 /// A node has one front per shard, and a connection can live on any of them. The front only owns the
 /// stateful components and passes the shard's events to them:
 ///
-///     KafkaSession → RequestDispatcher ┬ login and ApiVersions: on the connection's shard
-///                                      ├ partition and coordinator requests: split by owning shard
-///                                      └ metadata and admin requests: on the home shard
+///     KafkaSession ┬ CallerSession → RequestDispatcher ┬ login and ApiVersions: on the session's shard
+///     BrokerLinks ─┘                                   ├ partitions and coordinators: by owning shard
+///                                                      └ metadata and admin requests: on the home shard
 ///
 /// It holds no durable state, and takes time and randomness only from its `FrontContext`.
-public final class KafkaFront: ProtocolFront {
+public final class KafkaFront: ProtocolFront, StreamOperations {
     let context: HandlerContext
 
     // These serve the connections of this shard.
@@ -71,13 +73,29 @@ public final class KafkaFront: ProtocolFront {
 
     public var connectionCount: Int { context.sessions.count }
 
-    /// On the home shard, starts a feature's request, which gets the brokers and login rule of `listener`.
-    public func submit(_ request: BrokerRequest, on listener: KafkaListener) {
-        links.submit(request, on: listener, of: self)
+    public func submit(_ request: BrokerRequest) {
+        links.submit(request, on: featureListener, of: self)
     }
 
-    /// Abandons the scope's pending requests, and frees its sessions on all nodes.
     public func release(_ scope: BrokerScope) { links.release(scope) }
+
+    public func topicHost(for caller: InternalCaller) -> (any TopicHost)? {
+        caller.identity.isAnonymous && featureListener.requiresPassword ? nil : context.topicHost
+    }
+
+    /// A node without a listener borrows another's name.
+    ///
+    /// It cannot see whether that one requires a password, and assumes so if the cluster has users.
+    private var featureListener: KafkaListener {
+        if let listener = context.shared.settings.featureListener { return listener }
+        let image = context.shard.metadata ?? MetadataImage()
+        let name = image.nodes.lazy.compactMap { $0.advertisedKafkaEndpoints.first?.name }.first
+        return KafkaListener(
+            name: name ?? "",
+            isEncrypted: true,
+            requiresPassword: !image.users.users.isEmpty
+        )
+    }
 
     public func advance(to now: Instant) {
         context.advance(to: now)

@@ -10,6 +10,9 @@ public struct KafkaFrontSettings: Sendable {
     /// The directory that DescribeLogDirs and DescribeConfigs report.
     public var dataDirectory = ""
 
+    /// The listener whose brokers and login rule the node's features get; nil if the node has none.
+    public var featureListener: KafkaListener?
+
     /// Open connections; each costs a socket and a few kilobytes.
     public var connectionsMax = 20_000
 

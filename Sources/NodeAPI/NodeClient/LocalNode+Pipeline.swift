@@ -11,8 +11,6 @@ extension LocalNode {
 
     /// Returns once a crash cannot lose the changes that this node has audited so far.
     public func awaitAudit() async throws {
-        try await onHomeShard { (home, reply: @escaping (Result<Void, any Error>) -> Void) in
-            home.pipeline.awaitAudit { reply(.success(())) }
-        }
+        try await onHomeShard { home, reply in home.pipeline.awaitAudit { reply(.success(())) } }
     }
 }

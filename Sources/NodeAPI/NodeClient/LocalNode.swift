@@ -13,14 +13,10 @@ internal import Synchronization
 public struct LocalNode: Sendable {
     public typealias Job = @Sendable (_ home: ShardRuntime) -> Void
 
-    let fronts: any LocalFronts
     let execute: @Sendable (@escaping Job) -> Void
 
     /// `execute` must run its jobs on the home shard, in order and after it has returned.
-    public init(fronts: any LocalFronts, execute: @escaping @Sendable (@escaping Job) -> Void) {
-        self.fronts = fronts
-        self.execute = execute
-    }
+    public init(execute: @escaping @Sendable (@escaping Job) -> Void) { self.execute = execute }
 
     /// The metadata with every change that was acknowledged before the call.
     public func currentMetadata() async throws -> MetadataImage {
@@ -37,7 +33,7 @@ public struct LocalNode: Sendable {
         of keyspaces: [(record: KeyspaceRecord, name: String)]
     ) async throws -> [KeyspaceSummary] {
         try await onHomeShard { home, reply in
-            fronts.summarize(keyspaces, on: home) { reply(.success($0)) }
+            home.keyspaces.summarize(keyspaces) { reply(.success($0)) }
         }
     }
 
@@ -45,7 +41,7 @@ public struct LocalNode: Sendable {
     func onHomeShard<Value: Sendable>(
         _ body:
             @escaping @Sendable (
-                ShardRuntime, _ reply: @escaping (Result<Value, any Error>) -> Void
+                ShardRuntime, _ reply: @escaping @Sendable (Result<Value, any Error>) -> Void
             ) -> Void
     ) async throws -> Value {
         try Task.checkCancellation()
@@ -95,9 +91,7 @@ public struct LocalNode: Sendable {
     ///
     /// Other keyspaces may increase it too. Nil if the keyspace has no leader to catch up with.
     public func readinessEpoch(of group: GroupID) async throws -> UInt64? {
-        try Task.checkCancellation()
-        let (epochs, sink) = AsyncStream.makeStream(of: UInt64?.self)
-        execute { runtime in
+        try await onHomeShard { runtime, reply in
             runtime.noteTime()
             let node = runtime.shard.readiness
             let homeCount = runtime.shard.engine.readiness.changeCount
@@ -108,17 +102,20 @@ public struct LocalNode: Sendable {
                     shard.readiness(of: group).map { $0 == .current || $0.isPending }
                     ?? (node == .current && shard.leader(of: group) != nil)
                 let epoch = homeCount + shard.engine.readiness.changeCount
-                sink.yield(isLed || node.isPending ? epoch : nil)
+                reply(.success(isLed || node.isPending ? epoch : nil))
             }
         }
-        for await epoch in epochs { return epoch }
-        throw CancellationError()
     }
 
     /// Returns a client for a caller that has been authenticated, or for an anonymous one.
     public func client(as identity: Identity, from peer: SessionPeer) -> NodeClient {
         NodeClient(node: self, caller: InternalCaller(identity: identity, host: peer.host))
     }
+}
+
+extension ShardRuntime {
+    var keyspaces: any KeyspaceOperations { front((any KeyspaceOperations).self) }
+    var streams: any StreamOperations { front((any StreamOperations).self) }
 }
 
 /// Fails its continuation if it is released unanswered, as when a stopped shard drops its jobs.

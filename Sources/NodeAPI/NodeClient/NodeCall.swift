@@ -25,7 +25,7 @@ final class NodeCall<Request: EtcdRequest> {
         self.outputs = outputs
         isStream = if case .stream = request.kind { true } else { false }
         node.execute { [handle] home in
-            handle.call = node.fronts.start(request, on: home) { sink.yield($0) }
+            handle.call = home.keyspaces.start(request) { sink.yield($0) }
         }
     }
 

@@ -29,7 +29,7 @@ public struct NodeClient: Sendable {
     ) async throws -> Operation.Output {
         let isOfTopics = operation is any TopicOperation
         return try await node.onHomeShard { home, reply in
-            let topics = isOfTopics ? node.fronts.topicHost(for: caller, on: home) : nil
+            let topics = isOfTopics ? home.streams.topicHost(for: caller) : nil
             if isOfTopics, topics == nil { return reply(.failure(KafkaClientError.loginRequired)) }
             home.front(AdministrationFront.self).perform(
                 operation,

@@ -14,7 +14,7 @@ extension NodeClient {
         let scope = BrokerScope(caller: caller, timeoutMilliseconds: milliseconds)
         defer {
             scope.end()
-            node.execute { node.fronts.release(scope, on: $0) }
+            node.execute { $0.streams.release(scope) }
         }
         return try await body(NodeStreams(node: node, scope: scope))
     }
@@ -64,7 +64,7 @@ private struct NodeStreams: KafkaCluster {
         let request = BrokerRequest(message, at: broker, versionLimit: versionLimit, in: scope) {
             promise.response.complete(with: $0)
         }
-        node.execute { node.fronts.submit(request, on: $0) }
+        node.execute { $0.streams.submit(request) }
         return promise.response
     }
 }

@@ -184,7 +184,7 @@ public final class Node: Sendable {
     }
 
     private func waitForMetadata(until isDone: (MetadataImage?) -> Bool) async {
-        let node = configuration.localNode(home: host.shards[ShardID.home.number])
+        let node = host.shards[ShardID.home.number].localNode
         while !Task.isCancelled, !isDone(await node.metadata()) {
             try? await Task.sleep(for: .milliseconds(20))
         }

@@ -70,7 +70,7 @@ public enum ProductTables {
         let configuration = try Settings(flags: ["--dev"]).nodeConfiguration()
         let services = NodeServices(
             configuration,
-            node: LocalNode(kafka: nil) { _ in },
+            node: LocalNode { _ in },
             runtime: NodeRuntime(configuration.runtimeSettings, shardCount: 1, fronts: []) { _ in },
             cache: configuration.cacheNode(shardCount: 1),
             log: configuration.log.open(node: configuration.name)

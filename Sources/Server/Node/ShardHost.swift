@@ -110,7 +110,7 @@ final class ShardHost: Sendable {
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
         policies = ListenerPolicy(configuration)
-        let node = configuration.localNode(home: home)
+        let node = home.localNode
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         services = NodeServices(configuration, node: node, runtime: runtime, cache: cache, log: log)
         services.report(to: serviceMetrics, meter)

@@ -1,5 +1,6 @@
 internal import MartletGroups
 internal import MartletModel
+internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletSessions
 internal import MartletSessionsNIO
@@ -66,6 +67,9 @@ final class ShardLoop: Sendable {
         guard let running = state.value else { preconditionFailure("shard \(id) has not started") }
         return running.runtime
     }
+
+    /// The node as its in-process clients see it, if this is the home shard.
+    var localNode: LocalNode { LocalNode { [self] job in loop.execute { job(self.runtime) } } }
 
     /// Whether the shard can serve connections; it may be read on any thread.
     var isReady: Bool { hasMetadata.load(ordering: .relaxed) }

@@ -37,12 +37,7 @@ struct TypedClient {
             (result: Result<Response, KafkaClientError>) in
             outcome.results.withLock { $0.append(result) }
         }
-        let listener = KafkaListener(
-            name: KafkaEndpoint.defaultName,
-            isEncrypted: false,
-            requiresPassword: false
-        )
-        broker.front.submit(request, on: listener)
+        broker.front.submit(request)
         broker.node.settle()
         return outcome
     }

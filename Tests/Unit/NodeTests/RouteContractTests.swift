@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test func theRoutesAndTheirParametersAreThoseOfTheDocument() throws {
-        let node = LocalNode(kafka: nil) { _ in preconditionFailure() }
+        let node = LocalNode { _ in preconditionFailure() }
         let configuration = try Settings(flags: ["--dev"]).nodeConfiguration()
         let runtime = NodeRuntime(configuration.runtimeSettings, shardCount: 1, fronts: []) { _ in }
         let log = configuration.log.open(node: "n1")

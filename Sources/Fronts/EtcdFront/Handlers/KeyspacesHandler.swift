@@ -81,7 +81,6 @@ final class KeyspacesHandler: CallHandler {
 }
 
 extension EtcdFront {
-    /// On the home shard, adds what their replicas know to the result of `ListKeyspacesRequest`.
     public func summarize(
         _ keyspaces: [(record: KeyspaceRecord, name: String)],
         completion: @escaping ([KeyspaceSummary]) -> Void

@@ -8,10 +8,7 @@ internal import MartletHTTP2Wire
 internal import MartletModel
 internal import MartletSessions
 
-extension EtcdFront {
-    /// Starts a call of the node itself, which is routed, authorized, charged and audited like a client's.
-    ///
-    /// `output` runs on this shard, possibly before this returns, and must not call the front.
+extension EtcdFront: KeyspaceOperations {
     public func start(
         _ request: DirectRequest,
         output: @escaping (DirectOutput) -> Void

@@ -1,4 +1,4 @@
-public import MartletAdministration
+internal import MartletAdministration
 internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
@@ -88,9 +88,4 @@ private struct HomeTopics: TopicHost {
 
 extension HandlerContext {
     var topicHost: any TopicHost { HomeTopics(context: self) }
-}
-
-extension KafkaFront {
-    /// Valid on the home shard, whether or not the node has a Kafka listener.
-    public var topicHost: any TopicHost { context.topicHost }
 }

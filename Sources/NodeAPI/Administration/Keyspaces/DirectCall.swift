@@ -1,6 +1,21 @@
 public import MartletBytes
 public import MartletController
 public import MartletEtcdWire
+public import MartletKeyspaceModel
+
+/// The operations on keyspaces and the cluster that the home shard offers to callers inside the node.
+public protocol KeyspaceOperations {
+    /// Starts a call, which is routed, authorized, charged and audited like a client's.
+    ///
+    /// `output` runs on this shard, possibly before this returns, and must not start or drive a call.
+    func start(_ request: DirectRequest, output: @escaping (DirectOutput) -> Void) -> any DirectCall
+
+    /// Adds what their replicas know to the result of `ListKeyspacesRequest`.
+    func summarize(
+        _ keyspaces: [(record: KeyspaceRecord, name: String)],
+        completion: @escaping ([KeyspaceSummary]) -> Void
+    )
+}
 
 /// A call that a node makes to its own keyspaces or cluster services, without a connection
 /// (docs/design/administration.md).

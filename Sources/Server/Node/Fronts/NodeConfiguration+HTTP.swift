@@ -1,27 +1,11 @@
 internal import MartletAdminAPI
 internal import MartletBackupService
 internal import MartletHTTPFront
-internal import MartletKafkaFront
-internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
 internal import MartletTelemetry
-internal import NIOCore
 
 extension NodeConfiguration {
-    /// The node as its in-process clients see it.
-    func localNode(home: ShardLoop) -> LocalNode {
-        let kafka = listeners(of: .kafka)
-        let listener = kafka.first.map {
-            KafkaListener(
-                name: $0.name,
-                isEncrypted: true,
-                requiresPassword: kafka.allSatisfy(\.requiresPassword)
-            )
-        }
-        return LocalNode(kafka: listener) { job in home.loop.execute { job(home.runtime) } }
-    }
-
     func httpFront(
         _ runtime: NodeRuntime,
         _ services: NodeServices,

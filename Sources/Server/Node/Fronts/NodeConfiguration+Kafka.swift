@@ -16,6 +16,14 @@ extension NodeConfiguration {
         log: Log
     ) -> FrontFactory {
         var settings = kafkaSettings
+        let kafka = listeners(of: .kafka)
+        settings.featureListener = kafka.first.map {
+            KafkaListener(
+                name: $0.name,
+                isEncrypted: true,
+                requiresPassword: kafka.allSatisfy(\.requiresPassword)
+            )
+        }
         // The etcd and Kafka ports draw on the same descriptors.
         settings.tenantConnectionsMax = min(
             settings.tenantConnectionsMax,

@@ -52,7 +52,7 @@ final class NodeProcess {
     var localNode: LocalNode {
         // Weak, because the shard's own fronts may hold it.
         let execute = ThreadConfined { [weak home] in home?.execute($0) }
-        return LocalNode(kafka: SimulatedFronts.listener(home.options)) { execute.value($0) }
+        return LocalNode { execute.value($0) }
     }
 
     /// The shard that the group belongs on.

@@ -38,7 +38,7 @@ enum SimulatedFronts {
         }
     }
 
-    static func listener(_ options: SimulationOptions) -> KafkaListener {
+    private static func listener(_ options: SimulationOptions) -> KafkaListener {
         KafkaListener(
             name: "default",
             isEncrypted: true,
@@ -69,6 +69,7 @@ enum SimulatedFronts {
     private static func kafka(_ options: SimulationOptions, _ store: StoreRequests) -> FrontFactory
     {
         var settings = KafkaFrontSettings()
+        settings.featureListener = listener(options)
         settings.groups.initialRebalanceDelay = 200
         settings.groups.sessionTimeoutMin = 500
         settings.groups.consumerSessionTimeout = consumerSessionMilliseconds
