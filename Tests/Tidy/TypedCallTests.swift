@@ -14,6 +14,14 @@ struct TypedCallTests {
         spared: ["throw KafkaClientError.timedOut", "let client: any KeyspaceAPI"]
     ) { $0.contains(/(?:^|\W)(?:Etcd|Kafka)Client(?!\w)/) }
 
+    private static let protocolSession = LineRule(
+        name: "call ClientConnection, CallerSession or Interpreter instead of a protocol session",
+        layers: layers,
+        words: ["Session("],
+        caught: ["let session = KafkaSession(front, listener: listener)", "HTTP1Session(front),"],
+        spared: ["let session = CallerSession(front, listener: listener, internalCaller: nil)"]
+    ) { $0.contains(/(?:^|\W)(?:Etcd|HTTP1|Kafka|Cache)Session\(/) }
+
     private static let errorText = LineRule(
         name: "switch on an error's reason or code instead of its text",
         // The checkers read errors as the manual describes them, independently of the product's table.
@@ -62,6 +70,11 @@ struct TypedCallTests {
         "RemoteImportTarget.swift": "the CLI and the mirror import over the network",
     ]
 
+    /// The files that take bytes from another process, and so may create a protocol session.
+    private static let acceptors: Set = [
+        "Listeners.swift", "EtcdPortHandler.swift", "HTTP1Handler.swift", "TunnelEnd.swift",
+    ]
+
     private func namesOfFiles(breaking rule: LineRule) -> [String] {
         let files = SourceFile.sources.filter { !rule.faults(in: [$0]).isEmpty }
         return files.compactMap { $0.path.split(separator: "/").last.map(String.init) }
@@ -72,12 +85,17 @@ struct TypedCallTests {
         #expect(names.sorted() == Self.networkClients.keys.sorted(), "\(Self.wireClient.name)")
     }
 
+    @Test func onlyBytesFromAnotherProcessEnterAProtocolSession() {
+        let names = Set(namesOfFiles(breaking: Self.protocolSession))
+        #expect(names == Self.acceptors, "\(Self.protocolSession.name)")
+    }
+
     @Test func errorTextIsReadOnlyWhereAProtocolHasNoCode() {
         let names = namesOfFiles(breaking: Self.errorText)
         #expect(names.sorted() == Self.textReaders.keys.sorted(), "\(Self.errorText.name)")
     }
 
-    @Test(arguments: [wireClient, errorText])
+    @Test(arguments: [wireClient, protocolSession, errorText])
     func theRuleFindsWhatItShould(_ rule: LineRule) {
         for line in rule.caught + rule.spared {
             let faults = rule.faults(in: [SourceFile(layer: "Features", lines: [line])])

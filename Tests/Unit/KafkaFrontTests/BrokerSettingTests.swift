@@ -148,7 +148,7 @@ extension Broker {
             Client(broker, from: "127.0.0.1")
         }
         #expect(local.map(\.isOpen).firstIndex(of: false) == local.count - 1)
-        clients[0].session.abort()
+        clients[0].session.caller.abort()
         #expect(Client(broker, from: "10.0.0.1").isOpen)
     }
 

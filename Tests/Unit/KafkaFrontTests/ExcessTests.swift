@@ -54,7 +54,7 @@ import Testing
         let client = Client(broker)
         try client.send(MetadataRequest(topics: []), version: 9)
         let call = Call(
-            client: try #require(client.session.client),
+            client: try #require(client.session.caller.client),
             request: 0,
             api: .fetch,
             version: 12,

@@ -48,7 +48,7 @@ import Testing
     private func acme(_ user: String) -> Identity { Identity(tenant: TenantID(1), user: user) }
 
     private func identity(of client: Client) -> Identity {
-        client.session.login.identity(at: client.front.context.now)
+        client.session.caller.login.identity(at: client.front.context.now)
     }
 
     private func exchange(_ bytes: ByteSlice, _ client: Client) throws -> SASLAuthenticateResponse?

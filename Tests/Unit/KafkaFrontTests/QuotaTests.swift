@@ -150,7 +150,7 @@ import Testing
         let clients = (0..<3).map { _ in broker.client("acme/admin") }
         for client in clients { try client.send(MetadataRequest(topics: []), version: 1) }
         #expect(clients.map(\.isOpen) == [true, true, false])
-        clients[0].session.abort()
+        clients[0].session.caller.abort()
         #expect(try broker.client("acme/admin").topicNames() == [])
     }
 

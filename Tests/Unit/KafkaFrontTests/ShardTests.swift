@@ -192,7 +192,7 @@ import Testing
         broker.pass(milliseconds: 200)
         let fetched: FetchResponse = try Client(broker).ask(fetch(), version: 11)
         #expect(fetched.topics.flatMap(\.partitions).allSatisfy { $0.highWatermark == count })
-        #expect(producer.session.client == nil)
+        #expect(producer.session.caller.client == nil)
     }
 
     @Test func aChangeIsAnsweredOnceAllShardsHaveIt() throws {

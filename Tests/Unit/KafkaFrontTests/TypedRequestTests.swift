@@ -4,6 +4,7 @@ import MartletController
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
+import MartletNodeClient
 import MartletNodeRuntime
 import MartletPeerWire
 import Testing
@@ -58,6 +59,31 @@ import Testing
         #expect(second.all == [.failure(.connectionLost)])
         #expect(broker.front.fetches.waitingCount == 0)
         #expect(broker.front.connectionCount == before)
+    }
+
+    @Test func suspendingATenantEndsItsWaitingRequests() throws {
+        let broker = Broker(tenants: ["acme"])
+        try broker.create("orders", as: "acme/admin")
+        let identity = Identity(tenant: try broker.tenant("acme"), user: "admin")
+        let fetch = TypedClient(broker, as: identity).send(longPoll, for: FetchResponse.self)
+        #expect(fetch.all.isEmpty)
+        broker.change(.tenantSuspended("acme", true))
+        #expect(fetch.all == [.failure(.connectionLost)])
+    }
+
+    @Test(arguments: [false, true])
+    func aFeatureHasTheLoginRuleOfItsListener(requiresPassword: Bool) {
+        var settings = KafkaFrontSettings()
+        settings.featureListener = KafkaListener(
+            name: KafkaEndpoint.defaultName,
+            isEncrypted: true,
+            requiresPassword: requiresPassword
+        )
+        let client = TypedClient(Broker(settings: settings))
+        let groups = client.send(ListGroupsRequest(), for: ListGroupsResponse.self)
+        #expect((groups.all == [.failure(.loginRequired)]) == requiresPassword)
+        let host = client.broker.front.topicHost(for: client.scope.caller)
+        #expect((host == nil) == requiresPassword)
     }
 
     @Test func whatAConnectionCouldNotSendIsRejected() {

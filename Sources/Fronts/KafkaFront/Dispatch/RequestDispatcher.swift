@@ -39,7 +39,7 @@ struct RequestDispatcher {
     private typealias HomeHandler<Request> = @Sendable (HandlerContext, Request, Call) -> Void
 
     let front: KafkaFront
-    let session: KafkaSession
+    let session: CallerSession
     let client: ClientConnection
 
     /// When the request was received completely.
@@ -380,7 +380,7 @@ struct RequestDispatcher {
             context: RequestContext(identity, timeoutNanoseconds: timeout, at: context.now),
             scope: session.scope(of: identity),
             startedAt: context.environment.clock.now,
-            isPipelined: session.pendingRequestCount > 1
+            isPipelined: session.replies.openCount > 1
         )
         call.isTyped = incoming.body == nil
         call.arrivedAt = arrivedAt

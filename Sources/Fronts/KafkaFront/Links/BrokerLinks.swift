@@ -17,7 +17,7 @@ final class BrokerLinks: RequestHandler {
     static let clientID = "martlet"
 
     private enum Route {
-        case local(KafkaSession)
+        case local(CallerSession)
         case remote(TunnelOrigin)
     }
 
@@ -116,8 +116,9 @@ final class BrokerLinks: RequestHandler {
         let calls = LinkCalls { [clock = context.environment.clock] in clock.now }
         let route: Route?
         if target == node {
-            let session = KafkaSession(front, listener: listener, internalCaller: caller.identity)
-            route = session.open(answering: calls, from: caller.peer) ? .local(session) : nil
+            let session = CallerSession(front, listener: listener, internalCaller: caller.identity)
+            let isOpen = session.open(answering: .feature(calls), from: caller.peer)
+            route = isOpen ? .local(session) : nil
         } else {
             let header = TunnelHeader(caller: caller, listener: listener)
             route = front.tunnels.open(to: target, header, answering: calls).map(Route.remote)

@@ -32,10 +32,12 @@ enum LoginMechanism: Sendable, Equatable {
 
 /// A connection's authenticated user, and the progress of its current SASL exchange.
 struct Login {
-    /// A completed SASL login.
+    /// A completed login.
     struct Session: Equatable {
         let identity: Identity
-        let mechanism: LoginMechanism
+
+        /// Nil for a feature's caller, which a node has authenticated.
+        let mechanism: LoginMechanism?
 
         /// When the login expires; nil if it never does.
         let end: Instant?
@@ -71,8 +73,9 @@ struct Login {
     /// Whether tokens arrive without request headers, as they do after SaslHandshake version 0.
     var isRaw = false
 
-    /// Whether the client has an identity that has not expired.
-    func isValid(at now: Instant) -> Bool { !identity(at: now).isAnonymous }
+    init(authenticatedAs identity: Identity) {
+        if !identity.isAnonymous { session = Session(identity: identity, mechanism: nil, end: nil) }
+    }
 
     /// The user of the SASL login or, if none was made, of the certificate; otherwise `anonymous`.
     ///
@@ -116,14 +119,6 @@ extension KafkaSession {
         _ commonName: @escaping () -> String?,
         subject: @escaping () -> String? = { nil }
     ) {
-        login.certificate = .unread(CertificateNames(commonName: commonName, subject: subject))
-    }
-
-    /// Creates a session for a feature, whose caller a node has already authenticated.
-    convenience init(_ front: KafkaFront, listener: KafkaListener, internalCaller: Identity) {
-        self.init(front, listener: listener)
-        isInternal = true
-        guard !internalCaller.isAnonymous else { return }
-        _ = login.begin(Login.Session(identity: internalCaller, mechanism: .oauthBearer, end: nil))
+        caller.login.certificate = .unread(.init(commonName: commonName, subject: subject))
     }
 }

@@ -90,7 +90,7 @@ final class LoginHandler: RequestHandler {
     }
 
     /// Resolves the connection's client certificate, if it has one that has not been read yet.
-    func readCertificate(of session: KafkaSession) {
+    func readCertificate(of session: CallerSession) {
         guard case .unread(let names) = session.login.certificate else { return }
         var identity = mapper.identity(of: names, in: image)
         // A mapped user is not the one whose deletion the connection's tracker checks.
@@ -156,7 +156,7 @@ final class LoginHandler: RequestHandler {
         _ opening: SCRAMOpening,
         _ mechanism: SCRAMMechanism,
         _ call: Call,
-        _ session: KafkaSession
+        _ session: CallerSession
     ) {
         guard !isThrottled(opening.user, call) else { return context.disconnect(call) }
         let challenge = opening.challenge(
@@ -174,7 +174,7 @@ final class LoginHandler: RequestHandler {
     }
 
     /// Deriving the key from a PLAIN password takes milliseconds, so a worker does it.
-    private func checkPassword(_ message: ByteSlice, _ call: Call, _ session: KafkaSession) {
+    private func checkPassword(_ message: ByteSlice, _ call: Call, _ session: CallerSession) {
         let plain: PlainMessage
         do throws(SASLError) {
             plain = try PlainMessage(decoding: message)
@@ -203,7 +203,7 @@ final class LoginHandler: RequestHandler {
         by mechanism: LoginMechanism,
         _ message: ByteSlice,
         _ call: Call,
-        _ session: KafkaSession
+        _ session: CallerSession
     ) {
         do throws(LoginError) {
             let identity = try image.identity(for: result.get(), at: context.wallTime)
@@ -232,11 +232,12 @@ final class LoginHandler: RequestHandler {
         _ login: Login.Session,
         _ message: ByteSlice,
         _ call: Call,
-        _ session: KafkaSession
+        _ session: CallerSession
     ) {
         let isRaw = session.login.isRaw
         guard session.login.begin(login) else {
-            recordFailure(of: login.identity, "login by \(login.mechanism.name)", from: call.client)
+            let attempt = "login by \(login.mechanism?.name ?? "a node")"
+            recordFailure(of: login.identity, attempt, from: call.client)
             return scheduleRejection(call, session, reason: SASLError.otherIdentity.sentence)
         }
         context.counters.logins &+= 1
@@ -251,7 +252,7 @@ final class LoginHandler: RequestHandler {
     private func reject(
         _ mechanism: LoginMechanism,
         _ call: Call,
-        _ session: KafkaSession,
+        _ session: CallerSession,
         _ error: SASLError,
         user: String? = nil
     ) {
@@ -261,7 +262,7 @@ final class LoginHandler: RequestHandler {
         scheduleRejection(call, session, reason: error.sentence)
     }
 
-    private func scheduleRejection(_ call: Call, _ session: KafkaSession, reason: String) {
+    private func scheduleRejection(_ call: Call, _ session: CallerSession, reason: String) {
         session.login.step = .decided
         rejections.append((now + clusterSettings.nanoseconds(.failedLoginDelay), call, reason))
     }
@@ -310,7 +311,7 @@ extension ClientConnection {
 
 // OAUTHBEARER. Failures are not throttled: a token cannot be guessed, and a bad one names no user.
 extension LoginHandler {
-    private func checkToken(_ bytes: ByteSlice, _ call: Call, _ session: KafkaSession) {
+    private func checkToken(_ bytes: ByteSlice, _ call: Call, _ session: CallerSession) {
         let message: OAuthBearerMessage
         do throws(SASLError) {
             message = try OAuthBearerMessage(decoding: bytes)

@@ -70,7 +70,7 @@ struct ReplyQueue {
     }
 
     /// Removes the responses that are ready, for a session without a channel.
-    mutating func removeAnswered(_ take: (Reply) -> Void = { _ in }) {
+    mutating func removeAnswered(_ take: (Reply) -> Void) {
         waitingBytes -= current?.reply.heldBytes ?? 0
         current = nil
         while let reply = takeNext() {

@@ -15,14 +15,14 @@ extension Limits {
 final class SessionRegistry {
     /// The sessions from one client address that hold buffers.
     private struct Address {
-        var sessions: [KafkaSession] = []
+        var sessions: [CallerSession] = []
         var byteCount = 0
     }
 
     private let shared: KafkaNodeState
     private let router: ShardRouter
-    private var table: SessionTable<KafkaSession>
-    private let flushList = FlushList<KafkaSession>()
+    private var table: SessionTable<CallerSession>
+    private let flushList = FlushList<CallerSession>()
     private(set) var buffers: BudgetAccount
     private(set) var responses: BudgetAccount
     var pending: BudgetAccount
@@ -46,16 +46,16 @@ final class SessionRegistry {
     var count: Int { table.count }
 
     /// A snapshot, so sessions may close during iteration.
-    var all: [KafkaSession] { table.sessions }
+    var all: [CallerSession] { table.sessions }
 
     /// The session of a connection of this shard, or nil if it has ended.
-    subscript(client: ClientConnection) -> KafkaSession? {
+    subscript(client: ClientConnection) -> CallerSession? {
         precondition(client.shard == router.shard, "connection \(client.id) is on another shard")
         return table[client.slot].flatMap { $0.client === client ? $0 : nil }
     }
 
     /// Registers a session, unless the node has reached its connection limit.
-    func add(_ session: KafkaSession, host: String) -> ClientConnection? {
+    func add(_ session: CallerSession, host: String) -> ClientConnection? {
         guard let id = shared.openConnection() else { return nil }
         guard let slot = table.insert(session) else {
             preconditionFailure("a shard has more connections than its node")
@@ -75,7 +75,7 @@ final class SessionRegistry {
         shared.closeConnection()
     }
 
-    func scheduleFlush(_ session: KafkaSession) { flushList.schedule(session) }
+    func scheduleFlush(_ session: CallerSession) { flushList.schedule(session) }
 
     func requestTick(for client: ClientConnection) { table.requestTick(for: client.slot) }
 
@@ -166,7 +166,9 @@ final class SessionRegistry {
     /// While more than half of a holder's share of responses is used, disconnects its stalled clients, largest first.
     private func abortSlowReaders() {
         guard responses.usedBytes > responses.limitBytes / 4 else { return }
-        let stalled = all.filter { $0.isStalled(for: Limits.slowReaderNanoseconds) }
+        let stalled = all.filter {
+            $0.connection?.isStalled(for: Limits.slowReaderNanoseconds) == true
+        }
         for session in stalled.sorted(by: { $0.responseBytes > $1.responseBytes })
         where responses.held(by: session.holder) > responses.available(to: session.holder) {
             session.abort()
@@ -174,6 +176,6 @@ final class SessionRegistry {
     }
 }
 
-extension KafkaSession {
+extension CallerSession {
     fileprivate var bufferedBytes: Int { requestBytes + responseBytes }
 }
