@@ -73,6 +73,7 @@ struct TypedCallTests {
     /// The files that take bytes from another process, and so may create a protocol session.
     private static let acceptors: Set = [
         "Listeners.swift", "EtcdPortHandler.swift", "HTTP1Handler.swift", "TunnelEnd.swift",
+        "EtcdConnectionMover.swift",
     ]
 
     private func namesOfFiles(breaking rule: LineRule) -> [String] {
