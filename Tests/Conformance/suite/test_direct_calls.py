@@ -31,7 +31,8 @@ def compare(cluster, holder, origin):
     for value in ("1", "2", "x" * 1_000_000):
         revision = remote.put(f"{path}/key", {"value": {"data": value}}, key="k")["revision"]
     cluster.etcd(holder, "orders").kv.Compact(rpc.CompactionRequest(revision=revision - 1))
-    for route, query in [("keys", {}), ("key", {"key": "k"}), ("changes", {"after": revision - 1})]:
+    position = {"after": revision - 1, "keyspace_id": local.get(f"{path}/keys")["keyspace_id"]}
+    for route, query in [("keys", {}), ("key", {"key": "k"}), ("changes", position)]:
         found = remote.get(f"{path}/{route}", **query)
         assert "xxx" in str(found) and found == local.get(f"{path}/{route}", **query)
 
