@@ -79,7 +79,7 @@ import Testing
         node.finishShutdown()
         try client.exchange()
         #expect(client.reply(stream).status == .unavailable)
-        #expect(client.reply(stream).message == "etcdserver: server stopped")
+        #expect(client.reply(stream).message == "etcdserver: request timed out")
         #expect(!client.isConnected)
     }
 

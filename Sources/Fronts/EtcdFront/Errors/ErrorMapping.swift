@@ -281,6 +281,9 @@ enum ErrorMapping {
 
     static let stopped = GRPCStatus(.unavailable, etcd: "server stopped")
 
+    /// For a call that is still open when the node stops; unlike after `stopped`, its write may yet commit.
+    static let abandoned = status(of: .timedOut)
+
     /// Unknown, not ResourceExhausted: etcd's table maps it to an error without a code of its own.
     static let tooManyRequests = GRPCStatus(.unknown, etcd: "too many requests")
 

@@ -92,7 +92,7 @@ final class InboundLinks {
 
     func finishShutdown() {
         for link in table.all {
-            for call in activeCalls(on: link) { calls.end(call, ErrorMapping.stopped) }
+            for call in activeCalls(on: link) { calls.end(call, ErrorMapping.abandoned) }
         }
     }
 

@@ -130,7 +130,7 @@ final class ClientConnection: FlushableSession {
     func beginShutdown() { transport?.beginShutdown() }
 
     func finishShutdown() {
-        for call in entries.ids { abort(call, ErrorMapping.stopped) }
+        for call in entries.ids { abort(call, ErrorMapping.abandoned) }
         transport?.finishShutdown()
     }
 }
