@@ -884,9 +884,10 @@ modules[.cli] = [
         uses: [
             "AdminClient", "Backup", "BackupService", "Bytes", "CLISupport", "ClientCore",
             "Compression", "Controller", "Cryptography", "Encryption", "Environment",
-            "EtcdSnapshot", "EtcdWire", "Files", "Groups", "Journal", "KafkaWire", "Keyspace",
-            "KeyspaceModel", "Model", "Node", "NodeSettings", "ObjectStorage", "RaftCore",
-            "Resources", "Segments", "Streams", "SystemEnvironment", "Tiering", "UserInput",
+            "EtcdSnapshot", "EtcdWire", "Files", "Groups", "JSON", "Journal", "KafkaWire",
+            "Keyspace", "KeyspaceModel", "Model", "Node", "NodeSettings", "ObjectStorage",
+            "RaftCore", "Resources", "Segments", "Streams", "SystemEnvironment", "Tiering",
+            "UserInput",
         ],
         products: [.argumentParser]
     ),

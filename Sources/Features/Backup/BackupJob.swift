@@ -3,11 +3,11 @@ public import MartletUserInput
 
 /// The state of a backup or restore that runs in a node, as the admin API shows it.
 public struct BackupJob: Codable, Sendable {
-    public enum State: String, Codable, Sendable {
+    public enum State: String, Codable, Sendable, CaseIterable {
         case running, succeeded, failed
     }
 
-    public enum Kind: String, Codable, Sendable {
+    public enum Kind: String, Codable, Sendable, CaseIterable {
         case backup, restore
     }
 

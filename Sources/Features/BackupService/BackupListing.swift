@@ -2,8 +2,8 @@ internal import MartletBackup
 internal import MartletUserInput
 
 /// A page of the backups in a node's store, newest first.
-public struct BackupListing: Encodable, Sendable {
-    struct Item: Encodable, Sendable {
+public struct BackupListing: Codable, Sendable {
+    struct Item: Codable, Sendable {
         let id: String
 
         /// Exactly one of these is set.
@@ -12,7 +12,7 @@ public struct BackupListing: Encodable, Sendable {
     }
 
     /// A summary without its wrapped key.
-    struct Details: Encodable, Sendable {
+    struct Details: Codable, Sendable {
         let createdMs: Int64
         let scheduled: Bool
         let encrypted: Bool

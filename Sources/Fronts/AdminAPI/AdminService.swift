@@ -5,7 +5,7 @@ public import MartletHTTPFront
 public import MartletSchemaRegistry
 public import MartletSessions
 
-/// The admin API under `/api/v1`, as `openapi.yaml` describes it.
+/// The admin API under `/api/v1`, as its `OpenAPIDocument` describes it.
 ///
 /// It only authenticates. Each route then uses a `NodeClient` as that caller, whose operations and
 /// calls are authorized, limited and audited beneath it.
@@ -54,7 +54,6 @@ public struct AdminService: HTTPService {
 
     public var routes: RouteTable {
         var table = RouteTable(authenticator)
-        table.addOpen(.get, "openapi.json") { _ in try OpenAPIDocument.response() }
         SessionRoutes(authenticator: authenticator, options: options).add(to: &table)
         ClusterRoutes.add(to: &table)
         MemberRoutes.add(to: &table)
@@ -73,6 +72,8 @@ public struct AdminService: HTTPService {
         BackupRoutes.add(to: &table, jobs: backups)
         DiagnosticsRoutes.add(to: &table)
         for service in services { service.add(to: &table) }
+        let document = OpenAPIDocument(table.routes)
+        table.addOpen(.get, "openapi.json") { _ in try document.response() }
         return table
     }
 }

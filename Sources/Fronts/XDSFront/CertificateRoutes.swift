@@ -11,7 +11,13 @@ struct CertificateRoutes: APIRoutes {
 
     func add(to table: inout RouteTable) {
         table.metered(as: .feature) { table in
-            table.add(.post, "services/{name}/certificate", for: .applications, issue)
+            table.add(
+                .post,
+                "services/{name}/certificate",
+                returns: ServiceCertificate.self,
+                for: .applications,
+                issue
+            )
         }
     }
 

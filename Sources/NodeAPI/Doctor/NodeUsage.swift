@@ -1,7 +1,7 @@
 internal import MartletDiagnosticReports
 
 /// How full a member is; whatever it has not reported is nil.
-public struct NodeUsage: Encodable, Sendable {
+public struct NodeUsage: Codable, Sendable {
     /// The member's ID in hexadecimal.
     public let id: String
     public let name: String

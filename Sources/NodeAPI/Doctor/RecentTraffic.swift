@@ -1,12 +1,12 @@
 internal import MartletDiagnosticReports
 
 /// The sum of the members' traffic histories, aligned at their ends so that their clocks do not matter.
-struct RecentTraffic: Encodable, Sendable {
-    struct Throttling: Encodable, Sendable {
+struct RecentTraffic: Codable, Sendable {
+    struct Throttling: Codable, Sendable {
         var throttled = 0.0
     }
 
-    struct Sample: Encodable, Sendable {
+    struct Sample: Codable, Sendable {
         /// The middle of the interval, to within half its length.
         let timeMs: Int64
         var total = Traffic.Entry(resource: Throttling())

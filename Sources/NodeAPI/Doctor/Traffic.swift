@@ -5,9 +5,9 @@ internal import MartletDiagnosticReports
 /// The cluster's traffic between two collections, with the busiest resources first.
 ///
 /// It encodes to the admin API's schema of the same name.
-public struct Traffic: Encodable, Sendable {
+public struct Traffic: Codable, Sendable {
     /// Amounts per second.
-    public struct Rates: Encodable, Sendable, Equatable {
+    public struct Rates: Codable, Sendable, Equatable {
         /// Requests, or for a partition the records appended.
         public var requests = 0.0
         public var bytesIn = 0.0
@@ -15,7 +15,7 @@ public struct Traffic: Encodable, Sendable {
     }
 
     /// A resource and its rates, which are encoded as one object.
-    public struct Entry<Resource: Encodable & Sendable>: Encodable, Sendable {
+    public struct Entry<Resource: Codable & Sendable>: Codable, Sendable {
         public var resource: Resource
         public var rates = Rates()
 
@@ -25,7 +25,7 @@ public struct Traffic: Encodable, Sendable {
         }
     }
 
-    public struct Node: Encodable, Sendable {
+    public struct Node: Codable, Sendable {
         public var name: String
 
         /// Cores in use.
@@ -35,7 +35,7 @@ public struct Traffic: Encodable, Sendable {
         public var diskTotalBytes: UInt64?
     }
 
-    public struct Tenant: Encodable, Sendable {
+    public struct Tenant: Codable, Sendable {
         public var name: String
         public var throttled = 0.0
 
@@ -43,7 +43,7 @@ public struct Traffic: Encodable, Sendable {
         public var usage: [String: Double] = [:]
     }
 
-    public struct Partition: Encodable, Sendable {
+    public struct Partition: Codable, Sendable {
         public var topic: String
         public var partition: Int
         public var sizeBytes: UInt64 = 0
@@ -54,7 +54,7 @@ public struct Traffic: Encodable, Sendable {
         private enum CodingKeys: CodingKey { case topic, partition, sizeBytes }
     }
 
-    public struct Keyspace: Encodable, Sendable {
+    public struct Keyspace: Codable, Sendable {
         public var name: String
         public var sizeBytes: UInt64 = 0
     }
@@ -140,5 +140,11 @@ extension KeyspaceAPI {
         var traffic = Traffic(from: earlier, to: try await reports([.traffic]))
         if historyMs > 0 { traffic.history = RecentTraffic(earlier, spanMs: historyMs, at: start) }
         return traffic
+    }
+}
+
+extension Traffic.Entry {
+    public init(from decoder: any Decoder) throws {
+        try self.init(resource: Resource(from: decoder), rates: Traffic.Rates(from: decoder))
     }
 }

@@ -33,46 +33,77 @@ public struct CachePrefixResource: DeclaredResource, Equatable {
             "keyspace",
             .string,
             .optional,
-            "The keyspace that holds the keys; required for write-through and write-back."
+            "The keyspace that holds the keys; required for write-through and write-back.",
+            flag: .init(
+                help: "The keyspace that holds the keys. (default: default)",
+                valueName: "name"
+            )
         ),
         .init(
             "delay_ms",
             .integer(Int64(delayRangeMs.lowerBound)...Int64(delayRangeMs.upperBound)),
             .optional,
-            "For write-back, when a write is flushed. Default: \(defaultDelayMs)."
+            "For write-back, when a write is flushed. Default: \(defaultDelayMs).",
+            flag: .init(
+                name: "delay",
+                help: "For write-back, when a write is flushed. (default: 1s)",
+                valueName: "duration",
+                syntax: .duration
+            )
         ),
         .init(
             "compact",
             .bool,
             .defaulted(false),
-            "Whether the cache discards the history of the whole keyspace."
+            "Whether the cache discards the history of the whole keyspace.",
+            flag: .init(
+                help:
+                    "Let the cache discard the history of the whole keyspace, which etcd clients then cannot read."
+            )
         ),
         .init(
             "clearable",
             .bool,
             .defaulted(false),
-            "Whether `FLUSHDB` and `FLUSHALL` delete the stored keys."
+            "Whether `FLUSHDB` and `FLUSHALL` delete the stored keys.",
+            flag: .init(
+                help: "Let FLUSHDB, FLUSHALL and 'cache flush' delete the prefix's stored keys.",
+                syntax: .negatable
+            )
         ),
         .init(
             "partitions",
             .integer(1...Int64(DurablePartition.countMax)),
             .unmanaged,
-            "For a durable prefix, their number; a change splits or merges them. Default: \(defaultPartitions)."
+            "For a durable prefix, their number; a change splits or merges them. Default: \(defaultPartitions).",
+            flag: .init(
+                help:
+                    "For a durable prefix, the number of partitions; another number splits or merges them. (default: 1)",
+                valueName: "count"
+            )
         ),
         .init(
             "replicas",
             .integer(3...5, only: [3, 5]),
             .unmanaged,
-            "3 or 5 for each partition. Default: \(defaultReplicas)."
+            "3 or 5 for each partition. Default: \(defaultReplicas).",
+            flag: .init(help: "How many nodes hold each partition. (default: 3)", valueName: "3|5")
         ),
         .init(
             "regions",
             .stringSet,
             .defaulted([]),
             "The only regions that may hold partitions. Default: those of the tenant.",
-            risk: LossPlan.regionRisk
+            risk: LossPlan.regionRisk,
+            flag: .regions
         ),
-        .init("leader_region", .string, .optional, "The region that should lead the partitions."),
+        .init(
+            "leader_region",
+            .string,
+            .optional,
+            "The region that should lead the partitions.",
+            flag: .leaderRegion
+        ),
     ]
 
     /// The prefixes of one tenant, besides the empty one.

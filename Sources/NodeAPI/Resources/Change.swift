@@ -2,11 +2,11 @@ internal import MartletUserInput
 
 /// One step from a cluster's state towards a manifest's, as it is shown to the user.
 public struct Change: Codable, Sendable, Equatable {
-    public enum Action: String, Codable, Sendable {
+    public enum Action: String, Codable, Sendable, CaseIterable {
         case create, update, delete
     }
 
-    public enum Kind: String, Codable, Sendable {
+    public enum Kind: String, Codable, Sendable, CaseIterable {
         case tenant, quotas, keyspace, topic, user, acl
         case cachePrefix = "cache-prefix"
     }
@@ -88,8 +88,8 @@ extension LossPlan {
 /// A change with what is needed to make it.
 public struct PlannedChange: Sendable, Equatable {
     public enum Operation: Sendable, Equatable {
-        case createTenant(admins: [String], regions: [String], quotas: QuotaLimits)
-        case updateTenant(admins: [String]?, regions: [String]?)
+        case createTenant(TenantResource)
+        case updateTenant(TenantUpdate)
 
         /// Nil removes a quota.
         case setQuotas([String: UInt64?], user: String?)

@@ -11,16 +11,28 @@ public struct KeyspaceResource: DeclaredResource, Equatable {
             .integer(3...5, only: [3, 5]),
             .unmanaged,
             "3 or 5. If it is omitted, a new keyspace gets the cluster's default and an existing "
-                + "one keeps its count."
+                + "one keeps its count.",
+            flag: .init(
+                help: "How many nodes hold the keyspace.",
+                valueName: "3|5",
+                isClearable: true
+            )
         ),
         .init(
             "regions",
             .stringSet,
             .defaulted([]),
             "The only regions that may hold replicas. Default: those of the tenant.",
-            risk: LossPlan.regionRisk
+            risk: LossPlan.regionRisk,
+            flag: .regions
         ),
-        .init("leader_region", .string, .optional, "The region that should lead."),
+        .init(
+            "leader_region",
+            .string,
+            .optional,
+            "The region that should lead.",
+            flag: .leaderRegion
+        ),
     ]
 
     public var name: String

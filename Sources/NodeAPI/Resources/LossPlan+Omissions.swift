@@ -7,21 +7,8 @@ extension LossPlan {
         "confluent.value.schema.validation": "false",
     ]
 
-    /// The quotas and topic rules that an update removes.
-    init(removingRules change: Change) {
-        self.init("\(change.action) \(change.kind) \(change.path)")
-        for field in change.fields where field.to == nil {
-            guard let old = field.from else { continue }
-            if change.kind == .quotas {
-                add(removingQuota: field.name)
-            } else {
-                add(removing: field.name, was: old)
-            }
-        }
-    }
-
     /// Adds the risk of removing a topic's setting, if that is a rule.
-    public mutating func add(removing name: String, was old: String) {
+    mutating func add(removing name: String, was old: String) {
         if name == TopicResource.regionsSetting {
             let text = "its data is no longer kept to the regions \(old)"
             add(.loss, Self.regionRisk, text, fix: "declare the regions")
@@ -54,8 +41,11 @@ extension LossPlan {
         }
     }
 
-    public mutating func add(removingQuota name: String) {
-        add(.loss, Self.accessRisk, "the \(name) quota is removed", fix: "declare the quota")
+    /// Adds the risk of each quota that `changes` removes.
+    public mutating func add(removingQuotas changes: [String: UInt64?]) {
+        for name in changes.filter({ $0.value == nil }).keys.sorted() {
+            add(.loss, Self.accessRisk, "the \(name) quota is removed", fix: "declare the quota")
+        }
     }
 }
 

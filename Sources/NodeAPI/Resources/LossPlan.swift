@@ -7,7 +7,7 @@ internal import MartletUserInput
 public struct LossPlan: Sendable, Equatable, Codable {
     /// A loss that the request does not imply, or a check that did not finish.
     public struct Risk: Sendable, Equatable, Codable {
-        public enum Kind: String, Sendable, Codable {
+        public enum Kind: String, Sendable, Codable, CaseIterable {
             case loss, unknown
         }
 

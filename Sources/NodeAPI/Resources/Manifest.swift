@@ -1,4 +1,5 @@
 internal import MartletController
+internal import MartletJSON
 internal import MartletUserInput
 
 /// The desired state of some of a cluster's resources.
@@ -18,7 +19,35 @@ public struct Manifest: Sendable, Equatable {
 }
 
 /// A tenant and what it contains.
-public struct TenantResource: Codable, Sendable, Equatable {
+public struct TenantResource: DeclaredResource, Equatable {
+    public static let fields: [ResourceField] = [
+        .init("name", .string, .required, "The tenant's name.", example: "acme", isIdentity: true),
+        .init(
+            "admins",
+            .stringSet,
+            .defaulted([]),
+            "The users that may do everything in the tenant. Default: none.",
+            flag: .init(
+                name: "admin",
+                help: "A user that may do everything within the tenant. Repeatable.",
+                valueName: "user",
+                syntax: .repeatedUsers
+            )
+        ),
+        .init(
+            "regions",
+            .stringSet,
+            .defaulted([]),
+            "The only regions that may hold its data. Default: all.",
+            risk: LossPlan.regionRisk,
+            flag: .init(
+                help: "The only regions that may hold the tenant's replicas.",
+                valueName: "region,...",
+                syntax: .repeatedNames
+            )
+        ),
+    ]
+
     /// Nil is the caller's own tenant.
     public var name: String?
     public var admins: [String]?

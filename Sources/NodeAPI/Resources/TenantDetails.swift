@@ -1,3 +1,4 @@
+internal import MartletJSON
 public import MartletKeyspaceModel
 
 /// A tenant as the admin API shows it.
@@ -53,7 +54,18 @@ public struct TenantDetails: Codable, Sendable, Equatable {
 }
 
 /// A change of an existing tenant; nil keeps a field.
-public struct TenantUpdate: Codable, Sendable, Equatable {
+public struct TenantUpdate: DeclaredResource, Equatable {
+    public static let fields: [ResourceField] =
+        TenantResource.mutableFields + [
+            .init(
+                "suspended",
+                .bool,
+                .defaulted(false),
+                "Whether all its clients are rejected. Default: `false`.",
+                risk: LossPlan.accessRisk
+            )
+        ]
+
     public var admins: [String]?
     public var regions: [String]?
     public var suspended: Bool?
@@ -63,4 +75,6 @@ public struct TenantUpdate: Codable, Sendable, Equatable {
         self.regions = regions
         self.suspended = suspended
     }
+
+    public func validate() throws(ManifestError) { try TenantResource(checked: values).validate() }
 }

@@ -1,5 +1,6 @@
 internal import MartletClientCore
 internal import MartletController
+internal import MartletJSON
 internal import MartletKeyspaceModel
 internal import MartletUserInput
 
@@ -70,36 +71,33 @@ public struct TenantPlanner {
     ) {
         guard action != .update || !fields.isEmpty else { return }
         var change = Change(action: action, kind: kind, tenant: tenant, name: name, fields: fields)
-        for plan in [losses, LossPlan(removingRules: change)] {
-            if let plan, !plan.isEmpty { change.addLosses(of: plan) }
-        }
+        if let losses, !losses.isEmpty { change.addLosses(of: losses) }
         let planned = PlannedChange(change: change, operation: operation)
         guard action == .delete else { return changes.append(planned) }
         // A prefix flushes its writes to a keyspace that may be deleted too.
         deletions.insert(planned, at: kind == .cachePrefix ? 0 : deletions.count)
     }
 
+    /// Adds a creation or an update, with the fields and losses that the descriptor finds.
+    private mutating func add<Resource: DeclaredResource>(
+        _ kind: Change.Kind,
+        _ name: String,
+        from old: Resource?,
+        to new: Resource,
+        _ operation: PlannedChange.Operation
+    ) {
+        let action: Change.Action = old == nil ? .create : .update
+        add(action, kind, name, new.changes(since: old), operation, losses: new.plan(since: old))
+    }
+
     private mutating func createTenant() {
-        let fields =
-            Change.Field.list("admins", nil, desired.admins)
-            + Change.Field.list("regions", nil, desired.regions)
-            + Change.Field.entries(nil, desired.quotas)
-        let operation = PlannedChange.Operation.createTenant(
-            admins: desired.admins ?? [],
-            regions: desired.regions ?? [],
-            quotas: desired.quotas ?? [:]
-        )
-        add(.create, .tenant, tenant, fields, operation)
+        let fields = desired.changes(since: nil) + Change.Field.entries(nil, desired.quotas)
+        add(.create, .tenant, tenant, fields, .createTenant(desired))
     }
 
     private mutating func updateTenant() {
-        let admins = Change.Field.list("admins", current.admins, desired.admins)
-        let regions = Change.Field.list("regions", current.regions, desired.regions)
-        let operation = PlannedChange.Operation.updateTenant(
-            admins: admins.isEmpty ? nil : desired.admins,
-            regions: regions.isEmpty ? nil : desired.regions
-        )
-        add(.update, .tenant, tenant, admins + regions, operation)
+        let update = TenantUpdate(checked: desired.changedValues(since: current))
+        add(.tenant, tenant, from: current, to: desired, .updateTenant(update))
         if let quotas = desired.quotas { planQuotas(from: current.quotas, to: quotas, user: nil) }
     }
 
@@ -115,13 +113,10 @@ public struct TenantPlanner {
     }
 
     private mutating func planQuotas(from old: QuotaLimits?, to new: QuotaLimits, user: String?) {
-        add(
-            .update,
-            .quotas,
-            user ?? "",
-            Change.Field.entries(old, new),
-            .setQuotas(new.changes(since: old), user: user)
-        )
+        let (limits, fields) = (new.changes(since: old), Change.Field.entries(old, new))
+        var losses = LossPlan("update")
+        losses.add(removingQuotas: limits)
+        add(.update, .quotas, user ?? "", fields, .setQuotas(limits, user: user), losses: losses)
     }
 
     private mutating func planUsers() throws(ManifestError) {
@@ -163,10 +158,10 @@ public struct TenantPlanner {
             var old = existing.removeValue(forKey: new.name)
             if new.regions == [] { old?.omitRegions(inheritedFrom: state.regions) }
             add(
-                old == nil ? .create : .update,
                 .keyspace,
                 new.name,
-                new.changes(since: old),
+                from: old,
+                to: new,
                 old == nil ? .createKeyspace(new) : .updateKeyspace(new)
             )
         }
@@ -189,11 +184,7 @@ public struct TenantPlanner {
             if new.regions == [] { old?.omitRegions(inheritedFrom: state.regions) }
             var shown = new
             if !new.mode.hasKeyspace { shown.keyspace = nil }
-            let fields = shown.changes(since: old)
-            let (action, losses) = (
-                old == nil ? Change.Action.create : .update, new.plan(since: old)
-            )
-            add(action, .cachePrefix, new.name, fields, .setCachePrefix(new), losses: losses)
+            add(.cachePrefix, new.name, from: old, to: shown, .setCachePrefix(new))
         }
         // The empty prefix has no enclosing one to take its keys, so it stays.
         let kept = prefixes + [existing.removeValue(forKey: ExactName(""))].compactMap(\.self)
@@ -221,18 +212,14 @@ public struct TenantPlanner {
                 old?.omitRegions(inheritedFrom: state.regions)
             }
             old?.adoptSpelling(of: new.settings ?? [:])
-            let fields = new.changes(since: old)
-            guard let old else {
-                add(.create, .topic, new.name, fields, .createTopic(new))
-                continue
-            }
-            if let count = old.partitions, let wanted = new.partitions, wanted < count {
+            if let count = old?.partitions, let wanted = new.partitions, wanted < count {
                 throw ManifestError(
                     "topic \(new.name) has \(count) partitions, and the count can only be increased",
                     isConflict: true
                 )
             }
-            add(.update, .topic, new.name, fields, .updateTopic(new.update(since: old)))
+            let update = old.map { PlannedChange.Operation.updateTopic(new.update(since: $0)) }
+            add(.topic, new.name, from: old, to: new, update ?? .createTopic(new))
         }
         for name in existing.keys.sorted() { add(.delete, .topic, name, [], .deleteTopic) }
     }

@@ -88,6 +88,16 @@ public struct TopicResource: DeclaredResource, Equatable {
         return TopicUpdate(name: name, partitions: count, settings: edits)
     }
 
+    /// The rules that the settings leave out; the cluster adds what the others would delete.
+    public func plan(since current: TopicResource?) -> LossPlan {
+        var plan = LossPlan("update")
+        guard let settings, let old = current?.settings else { return plan }
+        for (name, value) in old.sorted(by: { $0.key < $1.key }) where settings[name] == nil {
+            plan.add(removing: name, was: value)
+        }
+        return plan
+    }
+
     public func validate() throws(ManifestError) {
         guard Self.isValid(name: name) else {
             throw ManifestError(

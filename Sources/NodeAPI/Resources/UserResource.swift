@@ -2,7 +2,19 @@ internal import MartletController
 internal import MartletUserInput
 
 /// A user that logs in with a password.
-public struct UserResource: Codable, Sendable, Equatable, CustomStringConvertible {
+public struct UserResource: DeclaredResource, Equatable, CustomStringConvertible {
+    public static let fields: [ResourceField] = [
+        .init("name", .string, .required, "The name, without the tenant.", isIdentity: true),
+        .init(
+            "password",
+            .string,
+            .optional,
+            "A new user needs one. If it is omitted, an existing user keeps its password.",
+            isSensitive: true,
+            isWriteOnly: true
+        ),
+    ]
+
     private static let passwordBytesMax = 1_024
 
     public var name: String

@@ -22,13 +22,14 @@ public enum ProductTables {
     public static let flag = "--dump-tables"
 
     public static func json() throws -> [UInt8] {
+        let admin = try httpServices().compactMap { $0 as? AdminService }.first
         let tables: [String: JSONValue] = [
             "cache_commands": list(Command.allCases.map(\.name)),
             "gateway_routes": .texts(GatewayRoutes.methods.mapValues(\.path)),
             "grpc_methods": list(EtcdMethod.allCases.map(\.path)),
             "http_routes": list(try httpRoutes().sorted()),
             "metrics": .array(Metric.sections.map { section($0.title, of: $0.metrics) }),
-            "openapi": try OpenAPIDocument.value(),
+            "openapi": try admin?.openAPIDocument() ?? .null,
             "registry_settings": list(SchemaRegistry.settingNames),
             "unsupported_settings": .array(
                 UnsupportedBrokerSettings.table.map {

@@ -38,10 +38,7 @@ extension AdminClient {
     }
 
     public func planDeletion(ofBackup id: String) async throws(AdminError) -> LossPlan {
-        let preview: PlanResponse = try await call(
-            AdminRequest(.DELETE, "backups", id, query: ["dry_run": "true"])
-        )
-        return preview.plan
+        try await plan(of: AdminRequest(.DELETE, "backups", id, query: ["dry_run": "true"]))
     }
 
     /// Returns a job's state; other nodes than its own read it from the backup store.
@@ -51,9 +48,7 @@ extension AdminClient {
 
     /// Returns the running and recent jobs of all nodes, oldest first, without their notes and resources.
     public func backupJobs() async throws(AdminError) -> [BackupJob] {
-        struct Jobs: Decodable { let items: [BackupJob] }
-        let jobs: Jobs = try await call(AdminRequest(.GET, "backup-jobs"))
-        return jobs.items
+        (try await call(AdminRequest(.GET, "backup-jobs")) as AdminPage<BackupJob>).items
     }
 
     /// Asks a job to stop, and returns it with a node that can be polled until it has cleaned up.

@@ -19,8 +19,8 @@ extension AdminClient {
         _ target: Deletable,
         accepting risks: [String] = []
     ) async throws(AdminError) -> Bool {
-        let accept = risks.isEmpty ? nil : risks.joined(separator: ",")
-        guard var request = try await deletion(of: target, query: ["accept": accept]) else {
+        guard var request = try await deletion(of: target, query: ["accept": risks.queryValue])
+        else {
             return false
         }
         switch target {

@@ -31,13 +31,8 @@ extension AdminClient {
         keyspace: String?,
         tenant: String?
     ) async throws(AdminError) -> UserConnections {
-        try await call(
-            AdminRequest(
-                .GET,
-                "connections",
-                query: ["user": user, "keyspace": keyspace, "tenant": tenant]
-            )
-        )
+        let query = ["user": user, "keyspace": keyspace, "tenant": tenant]
+        return try await call(AdminRequest(.GET, "connections", query: query))
     }
 
     public func closeConnections(
@@ -45,13 +40,8 @@ extension AdminClient {
         keyspace: String?,
         tenant: String?
     ) async throws(AdminError) -> UserConnections {
-        try await call(
-            AdminRequest(
-                .DELETE,
-                "connections",
-                query: ["user": user, "keyspace": keyspace, "tenant": tenant]
-            )
-        )
+        let query = ["user": user, "keyspace": keyspace, "tenant": tenant]
+        return try await call(AdminRequest(.DELETE, "connections", query: query))
     }
 
     /// `credential` has one of the keys `id`, `token` and `certificate`.
@@ -69,14 +59,8 @@ extension AdminClient {
         of credential: [String: String],
         tenant: String?
     ) async throws(AdminError) -> LossPlan {
-        var request = try AdminRequest(
-            .POST,
-            "revocations",
-            query: ["tenant": tenant, "dry_run": "true"]
-        ).with(credential)
-        request.isIdempotent = true
-        let response: PlanResponse = try await call(request)
-        return response.plan
+        let query = ["tenant": tenant, "dry_run": "true"]
+        return try await plan(of: AdminRequest(.POST, "revocations", query: query).with(credential))
     }
 
     public func revocations(tenant: String?) async throws(AdminError) -> [RevokedCredential] {
@@ -93,9 +77,7 @@ extension AdminClient {
         tenant: String?,
         accepting risks: [String] = []
     ) async throws(AdminError) {
-        let query = [
-            "tenant": tenant, "accept": risks.isEmpty ? nil : risks.joined(separator: ","),
-        ]
+        let query = ["tenant": tenant, "accept": risks.queryValue]
         try await send(
             AdminRequest(.PUT, "user-groups", name, query: query).with(["members": members])
         )
@@ -108,9 +90,8 @@ extension AdminClient {
         tenant: String?
     ) async throws(AdminError) -> LossPlan {
         let query = ["tenant": tenant, "dry_run": "true"]
-        let response: PlanResponse = try await call(
-            AdminRequest(.PUT, "user-groups", name, query: query).with(["members": members])
+        return try await plan(
+            of: AdminRequest(.PUT, "user-groups", name, query: query).with(["members": members])
         )
-        return response.plan
     }
 }

@@ -1,6 +1,15 @@
 public import MartletResources
 internal import NIOHTTP1
 
+/// A resource that a cluster admin names as `TENANT/NAME`, in the collection of all tenants.
+public protocol QualifiedResource: DeclaredResource {
+    static var collection: String { get }
+    var name: String { get set }
+}
+
+extension KeyspaceResource: QualifiedResource { public static let collection = "keyspaces" }
+extension UserResource: QualifiedResource { public static let collection = "users" }
+
 // A `tenant` that is nil is the caller's own. A read returns nil if the resource or its tenant does not
 // exist.
 extension AdminClient {
@@ -53,14 +62,8 @@ extension AdminClient {
         try await sendIfFound(AdminRequest(.GET, "tenants", name))?.decode()
     }
 
-    public func createTenant(
-        _ name: String,
-        admins: [String] = [],
-        regions: [String] = [],
-        quotas: QuotaLimits = [:]
-    ) async throws(AdminError) {
-        var tenant = TenantResource(name: name)
-        (tenant.admins, tenant.regions, tenant.quotas) = (admins, regions, quotas)
+    /// Creates a tenant without its resources, which the cluster would reject.
+    public func create(_ tenant: TenantResource) async throws(AdminError) {
         try await send(AdminRequest(.POST, "tenants").with(tenant))
     }
 
@@ -84,21 +87,25 @@ extension AdminClient {
         )
     }
 
-    public func keyspace(
+    public func find<Resource: QualifiedResource>(
+        _ type: Resource.Type,
         _ name: String,
         in tenant: String?
-    ) async throws(AdminError) -> KeyspaceResource? {
+    ) async throws(AdminError) -> Resource? {
         guard let stored = try await qualified(name, in: tenant) else { return nil }
-        let listed: [KeyspaceResource] = try await list("keyspaces", search: stored)
-        var keyspace = listed.first { $0.name == stored }
-        keyspace?.name = name
-        return keyspace
+        let listed: [Resource] = try await list(Resource.collection, search: stored)
+        var resource = listed.first { $0.name == stored }
+        resource?.name = name
+        return resource
     }
 
-    public func create(_ keyspace: KeyspaceResource, in tenant: String?) async throws(AdminError) {
-        var keyspace = keyspace
-        keyspace.name = try await existing(keyspace.name, in: tenant)
-        try await send(AdminRequest(.POST, "keyspaces").with(keyspace))
+    public func create<Resource: QualifiedResource>(
+        _ resource: Resource,
+        in tenant: String?
+    ) async throws(AdminError) {
+        var resource = resource
+        resource.name = try await existing(resource.name, in: tenant)
+        try await send(AdminRequest(.POST, Resource.collection).with(resource))
     }
 
     /// Returns a topic with the settings that were made for it, or nil for those if they are hidden.
@@ -118,11 +125,10 @@ extension AdminClient {
         in tenant: String?,
         accepting risks: [String] = []
     ) async throws(AdminError) {
-        let accept = risks.isEmpty ? nil : risks
         let body = TopicPatch(
             partitions: topic.partitions,
             settings: topic.settings,
-            accept: accept
+            accept: risks.isEmpty ? nil : risks
         )
         try await send(
             AdminRequest(.PATCH, "topics", topic.name, query: ["tenant": tenant]).with(body)
@@ -134,7 +140,7 @@ extension AdminClient {
         in tenant: String?
     ) async throws(AdminError) -> [CachePrefixStatus] {
         let request = AdminRequest(.GET, "cache", "prefixes", query: ["tenant": tenant])
-        let page: Page<CachePrefixStatus>? = try await sendIfFound(request)?.decode()
+        let page: AdminPage<CachePrefixStatus>? = try await sendIfFound(request)?.decode()
         return page?.items ?? []
     }
 
@@ -155,28 +161,10 @@ extension AdminClient {
     ) async throws(AdminError) {
         var body = prefix
         body.prefix = nil
-        let query: [String: String?] = [
-            "prefix": prefix.name, "tenant": tenant,
-            "accept": risks.isEmpty ? nil : risks.joined(separator: ","),
-        ]
+        let query = ["prefix": prefix.name, "tenant": tenant, "accept": risks.queryValue]
         var request = try AdminRequest(.PUT, "cache", "prefix", query: query).with(body)
         request.isLong = true
         try await send(request)
-    }
-
-    public func hasUser(_ name: String, in tenant: String?) async throws(AdminError) -> Bool {
-        guard let name = try await qualified(name, in: tenant) else { return false }
-        let users: [UserResource] = try await list("users", search: name)
-        return users.contains { $0.name == name }
-    }
-
-    public func createUser(
-        _ name: String,
-        password: String,
-        in tenant: String?
-    ) async throws(AdminError) {
-        let user = UserResource(name: try await existing(name, in: tenant), password: password)
-        try await send(AdminRequest(.POST, "users").with(user))
     }
 
     public func setPassword(
@@ -225,6 +213,13 @@ extension AdminClient {
         }
     }
 
+    /// Sends a dry run, which can be repeated whatever its method is.
+    func plan(of request: AdminRequest) async throws(AdminError) -> LossPlan {
+        var request = request
+        request.isIdempotent = true
+        return (try await call(request) as PlanResponse).plan
+    }
+
     /// Reads all pages of a list, which by default is empty if the tenant does not exist.
     func list<Item: Decodable>(
         _ path: String,
@@ -240,7 +235,7 @@ extension AdminClient {
         while case let request = AdminRequest(.GET, path, query: query),
             let response = try await mustExist ? send(request) : sendIfFound(request)
         {
-            let page: Page<Item> = try response.decode()
+            let page: AdminPage<Item> = try response.decode()
             items += page.items
             guard let cursor = page.nextCursor else { break }
             query["cursor"] = cursor
@@ -267,7 +262,7 @@ extension AdminClient {
     }
 }
 
-private struct Page<Item: Decodable>: Decodable {
+struct AdminPage<Item: Decodable>: Decodable {
     let items: [Item]
     let nextCursor: String?
 }

@@ -45,6 +45,11 @@ struct AdminRequest: Sendable {
     }
 }
 
+extension [String] {
+    /// Joined by commas; nil if there are none.
+    var queryValue: String? { isEmpty ? nil : joined(separator: ",") }
+}
+
 /// A node's complete response.
 struct AdminResponse: Sendable {
     private struct Failure: Decodable {

@@ -29,13 +29,9 @@ public struct ListedBackup: Decodable, Sendable {
 extension AdminClient {
     /// Returns the finished backups in the cluster's store, oldest first.
     public func backups() async throws(AdminError) -> [ListedBackup] {
-        struct Page: Decodable {
-            let items: [ListedBackup]
-            let nextCursor: String?
-        }
         var (all, cursor) = ([ListedBackup](), String?.none)
         repeat {
-            let page: Page = try await call(
+            let page: AdminPage<ListedBackup> = try await call(
                 AdminRequest(.GET, "backups", query: ["cursor": cursor])
             )
             all += page.items

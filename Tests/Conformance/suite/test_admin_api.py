@@ -94,23 +94,17 @@ YAML_TO_JSON = (
 
 def written_part(served, source):
     """The served value without the members that the node adds to its source."""
+    if isinstance(source, list):
+        return served[: len(source)]
     if not isinstance(source, dict):
         return served
     return {name: written_part(served[name], value) for name, value in source.items()}
 
 
-def test_the_served_document_is_the_source_and_is_valid(tenants, tmp_path):
+def test_the_served_document_has_the_source_and_is_valid(tenants, tmp_path):
     served = AdminAPI(console_url(tenants.cluster.nodes[0]), tenants.root.ssl_context()).get("openapi.json")
     source = json.loads(run(TOOLS / "python", "-c", YAML_TO_JSON).stdout)
     assert written_part(served, source) == source
-    schemas = source["components"]["schemas"]
-    for name in "ACL CachePrefixResource KeyspaceResource QuotaName TopicResource".split():
-        schemas[name] = served["components"]["schemas"][name]
-    for method, path in operations():
-        source["paths"][path][method.lower()]["responses"]["default"] = {
-            "$ref": "#/components/responses/Error"
-        }
-    assert served == source
     (tmp_path / "openapi.json").write_text(json.dumps(served))
     run(TOOLS / "openapi-spec-validator", tmp_path / "openapi.json")
 

@@ -637,6 +637,19 @@ def test_offsets_are_reset_after_a_preview(console, root, name):
     assert committed_offset(root, name, name) is None
 
 
+def test_a_field_that_is_added_to_a_resource_is_in_its_form(console, root, url, name):
+    document = AdminAPI(url, root.ssl_context()).get("openapi.json")
+    added = {"type": "integer", "minimum": 10, "maximum": 99, "description": "How long."}
+    document["components"]["schemas"]["KeyspaceResource"]["properties"]["idle_ms"] = added
+    console.page.route("**/api/v1/openapi.json", lambda route: route.fulfill(json=document))
+    console.open("/keyspaces")
+    console.click("Create keyspace")
+    expect(console.dialog).to_contain_text("How long.")
+    with console.page.expect_request(lambda request: request.method == "POST") as sent:
+        console.submit({"Name": name, "Regions": "eu, us", "Idle ms": "20"})
+    assert sent.value.post_data_json == {"name": name, "regions": ["eu", "us"], "idle_ms": 20}
+
+
 def test_keys_are_browsed_by_folder_and_watched(console, root, name):
     console.open("/keyspaces")
     console.click("Create keyspace")

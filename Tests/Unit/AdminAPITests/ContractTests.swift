@@ -7,7 +7,7 @@ import Testing
 @Suite struct ContractTests {
     private let document: JSONValue
 
-    init() throws { document = try OpenAPIDocument.value() }
+    init() throws { document = try OpenAPIDocument([:]).value() }
 
     @Test func theErrorCodesAreThoseOfTheDocument() {
         let schema = document["components"]?["responses"]?["Error"]?["content"]?[
@@ -15,5 +15,39 @@ import Testing
         ]?["schema"]
         let codes = schema?["properties"]?["code"]?["enum"]?.elements?.compactMap(\.string)
         #expect(codes?.sorted() == APIError.Code.allCases.map(\.rawValue).sorted())
+    }
+
+    private struct Order: Decodable {
+        enum State: String, Decodable, CaseIterable { case open, paid }
+        struct Line: Decodable { let unitPrice: Double }
+
+        let state: State
+        let lines: [Line]?
+        let notes: [String: String?]?
+    }
+
+    @Test func aSchemaFollowsFromAType() throws {
+        let schemas = BodySchemas(naming: ["Line": ["x-swift-type": "ContractTests.Order.Line"]])
+        let expected: JSONValue = [
+            "type": "object", "additionalProperties": false, "required": ["state"],
+            "properties": [
+                "state": ["type": "string", "enum": ["open", "paid"]],
+                "lines": ["type": "array", "items": ["$ref": "#/components/schemas/Line"]],
+                "notes": [
+                    "type": "object",
+                    "additionalProperties": ["anyOf": [["type": "string"], ["type": "null"]]],
+                ],
+            ],
+        ]
+        #expect(try schemas.schema(of: Order.self, isRequest: true) == expected)
+        #expect(schemas.named["Line"]?["properties"] == ["unit_price": ["type": "number"]])
+        #expect(try schemas.schema(of: Order.self, isRequest: false)["additionalProperties"] == nil)
+    }
+
+    @Test func anEnumWhoseCasesAreUnknownHasNoSchema() {
+        enum Word: String, Decodable { case one }
+        #expect(throws: DecodingError.self) {
+            try BodySchemas(naming: [:]).schema(of: Word.self, isRequest: true)
+        }
     }
 }

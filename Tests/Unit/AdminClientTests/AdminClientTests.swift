@@ -97,7 +97,7 @@ import Testing
             let existed = try await client.delete(.user("bob", tenant: "gone"))
             #expect(!existed)
             let error = await #expect(throws: AdminError.self) {
-                try await client.createUser("bob", password: "p", in: "gone")
+                try await client.create(UserResource(name: "bob", password: "p"), in: "gone")
             }
             #expect(error?.code == .notFound)
         }
@@ -110,8 +110,8 @@ import Testing
             .json(200, #"{"items": [{"name": "a b."}]}"#)
         )
         try await withClient(of: node) { client in
-            let exists = try await client.hasUser("a b.", in: nil)
-            #expect(exists)
+            let user = try await client.find(UserResource.self, "a b.", in: nil)
+            #expect(user?.name == "a b.")
         }
         #expect(node.requests.last == "GET users?cursor=x&limit=500&search=a%20b%2E")
     }

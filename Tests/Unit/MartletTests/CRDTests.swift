@@ -18,12 +18,17 @@ import Testing
         let sections: [(file: String, fields: [JSONValue.Member])] = [
             ("keyspaces", KeyspaceResource.specProperties),
             ("topics", TopicResource.specProperties),
+            ("tenants", TenantResource.specProperties),
             ("tenants", quotas(ofUser: false)), ("users", quotas(ofUser: true)),
         ]
+        var ends: [String: Int] = [:]
         for section in sections {
             let file = folder.appending(path: section.file + ".yaml")
             var lines = try String(contentsOf: file, encoding: .utf8).components(separatedBy: "\n")
-            let start = try #require(lines.firstIndex { $0.hasSuffix("# generated") })
+            let start = try #require(
+                lines.dropFirst(ends[section.file] ?? 0).firstIndex { $0.hasSuffix("# generated") }
+            )
+            ends[section.file] = start + 1
             let end = try #require(lines[start...].firstIndex { $0.hasSuffix("# end") })
             let indent = lines[start].prefix { $0 == " " }
             let expected = section.fields.map {

@@ -1,8 +1,12 @@
+import ArgumentParser
+import MartletAPIKit
 import MartletJSON
 import MartletNodeSettings
+import NIOHTTP1
 import Testing
 
 @testable import MartletAdminAPI
+@testable import MartletAdminClient
 @testable import MartletCLISupport
 @testable import MartletClusterCommands
 @testable import MartletOperatorCore
@@ -53,9 +57,44 @@ private struct ExtendedKeyspace: DeclaredResource, Equatable {
         #expect(keyspace.exported.yaml == "name: a\nidle-ms: 20")
     }
 
-    @Test func anAddedFieldIsInTheOpenAPISchema() {
-        #expect(ExtendedKeyspace.schema["properties"]?["idle_ms"]?.fields == schema.fields)
-        #expect(ExtendedKeyspace.schema["required"] == ["name"])
+    @Test func anAddedFieldGoesFromTheClientToTheAPI() throws {
+        let body = try #require(try AdminRequest(.POST, "keyspaces").with(keyspace).body)
+        #expect(try JSONValue(parsing: body)["idle_ms"] == 20)
+        #expect(try JSON.decode(ExtendedKeyspace.self, from: body) == keyspace)
+    }
+
+    /// test_console.py checks that a form has a control for each property of such a schema.
+    @Test func anAddedFieldIsInTheOpenAPISchema() throws {
+        let object = try BodySchemas(naming: [:]).schema(of: ExtendedKeyspace.self, isRequest: true)
+        #expect(object["properties"]?["idle_ms"]?.fields == schema.fields)
+        #expect(object["required"] == ["name"])
+    }
+
+    @Test func anAddedFieldIsAnOption() throws {
+        typealias Options = ResourceOptions<ExtendedKeyspace>
+        #expect(try Options.parse(["--idle-ms", "20"]).resource(["name": "a"]) == keyspace)
+        #expect(Options.helpMessage().contains("--idle-ms <idle-ms>     How long."))
+    }
+
+    @Test(arguments: [["--replicas", "4"], ["--regions", "a,"], ["--leader-region", ""]])
+    func anOptionRejectsWhatItsFieldDoesNotAllow(arguments: [String]) {
+        typealias Options = ResourceOptions<KeyspaceResource>
+        let error = #expect(throws: (any Error).self) { try Options.parse(arguments) }
+        #expect(
+            error.map { Options.message(for: $0) }?.hasPrefix("Invalid \(arguments[0])") == true
+        )
+    }
+
+    @Test func aFieldIsClearedUnlessItIsAlsoGiven() throws {
+        typealias Options = ResourceOptions<KeyspaceResource>
+        let cleared = ["replicas", "leader-region"].compactMap(Options.Clearable.init)
+        #expect(
+            try Options.parse([]).resource(["name": "a"], clearing: cleared)
+                == KeyspaceResource(name: "a", replicas: 0, leaderRegion: "")
+        )
+        #expect(throws: ValidationError.self) {
+            try Options.parse(["--replicas", "3"]).resource(["name": "a"], clearing: cleared)
+        }
     }
 
     @Test func anAddedFieldIsATerraformAttribute() throws {
@@ -82,11 +121,20 @@ private struct ExtendedKeyspace: DeclaredResource, Equatable {
 
     /// `Codable` gives the admin API and its client the stored properties, so they must be the same fields.
     @Test func eachStoredPropertyIsInItsDescriptor() {
-        func check<Resource: DeclaredResource>(_ resource: Resource) {
+        func check<Resource: DeclaredResource>(_ resource: Resource, besides others: [String] = [])
+        {
             let properties = Mirror(reflecting: resource).children.compactMap(\.label)
-            #expect(properties == Resource.fields.map(\.camelCaseName))
+            #expect(properties == Resource.fields.map(\.camelCaseName) + others)
         }
         check(KeyspaceResource(name: "a"))
+        check(TenantUpdate())
+        check(UserResource(name: "a"), besides: ["initialPassword"])
+        check(
+            TenantResource(),
+            besides: [
+                "quotas", "userQuotas", "keyspaces", "topics", "cachePrefixes", "users", "acls",
+            ]
+        )
         check(TopicResource(name: "a"))
         check(CachePrefixResource("a", mode: .durable))
         check(ACLRule(user: "a", operation: .all, resourceType: .cluster, resourceName: nil))

@@ -10,11 +10,7 @@ import Testing
 @testable import MartletNode
 
 @Suite struct RouteContractTests {
-    private let document: JSONValue
-
-    init() throws { document = try OpenAPIDocument.value() }
-
-    private func queryNames(_ item: JSONValue?) -> [String] {
+    private func queryNames(_ item: JSONValue?, in document: JSONValue) -> [String] {
         (item?["parameters"]?.elements ?? []).compactMap { parameter in
             let name = parameter["$ref"]?.string?.split(separator: "/").last
             let resolved =
@@ -47,14 +43,24 @@ import Testing
                 "\($0.key.rawValue.lowercased()) /\(path) \(($0.value.query ?? []).sorted())"
             }
         }
+        let document = try OpenAPIDocument(table.routes).value()
         var described = ["get /openapi.json []"]
         for (path, item) in document["paths"]?.fields ?? [:] {
             for (method, operation) in item.fields where method != "parameters" {
-                described.append(
-                    "\(method) \(path) \((queryNames(item) + queryNames(operation)).sorted())"
-                )
+                let names = [item, operation].flatMap { queryNames($0, in: document) }
+                described.append("\(method) \(path) \(names.sorted())")
             }
         }
         #expect(Set(served).symmetricDifference(described) == [])
+        let schemas = document["components"]?["schemas"]?.fields ?? [:]
+        #expect(!schemas.isEmpty && schemas.flatMap { untyped($1, at: $0) } == [])
+    }
+
+    /// Finds what is written about a Swift type or property that has been renamed.
+    private func untyped(_ schema: JSONValue, at path: String) -> [String] {
+        let isTyped = ["type", "$ref", "anyOf", "enum"].contains { schema[$0] != nil }
+        var parts = schema["properties"]?.fields ?? [:]
+        if let items = schema["items"] { parts["[]"] = items }
+        return (isTyped ? [] : [path]) + parts.flatMap { untyped($1, at: "\(path).\($0)") }
     }
 }

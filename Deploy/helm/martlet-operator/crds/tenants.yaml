@@ -54,18 +54,10 @@ spec:
                   maxItems: 1000
                   x-kubernetes-list-type: set
                   items: {type: string, minLength: 1, maxLength: 63, pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"}
-                admins:
-                  type: array
-                  description: The users that may do everything in the tenant.
-                  maxItems: 100
-                  x-kubernetes-list-type: set
-                  items: {type: string, minLength: 1, maxLength: 255}
-                regions:
-                  type: array
-                  description: The regions that may hold its replicas. An empty list allows all.
-                  maxItems: 100
-                  x-kubernetes-list-type: set
-                  items: {type: string, minLength: 1, maxLength: 255}
+                # generated
+                admins: {"description":"The users that may do everything in the tenant. Default: none.","items":{"maxLength":255,"minLength":1,"type":"string"},"maxItems":100,"type":"array","x-kubernetes-list-type":"set"}
+                regions: {"description":"The only regions that may hold its data. Default: all.","items":{"maxLength":255,"minLength":1,"type":"string"},"maxItems":100,"type":"array","x-kubernetes-list-type":"set"}
+                # end
                 quotas:
                   type: object
                   description: Limits of the whole tenant, such as 500 or 10Gi. Rates are per second.

@@ -14,6 +14,11 @@ package enum UnitArgument {
         return try require(seconds, "seconds, or a duration such as 500ms or 5m")
     }
 
+    @Sendable package static func milliseconds(_ text: String) throws -> Int64 {
+        let count = Interval.nanoseconds(in: text).flatMap { $0 < 1_000_000 ? nil : $0 / 1_000_000 }
+        return Int64(try require(count, "a duration such as 500ms, 30s or 1h30m"))
+    }
+
     package static func days(_ text: String) throws -> Int {
         try require(Interval.count(of: .days, in: text), "whole days, such as 90, 90d or 2w")
     }

@@ -53,18 +53,17 @@ extension DeclaredResource {
 extension TenantResource {
     /// The tenant as `ManifestFile` reads it.
     fileprivate var document: OutputValue {
-        .present([
-            "name": name.map(OutputValue.text),
-            "admins": .nonEmpty(admins),
-            "regions": .nonEmpty(regions),
-            "quotas": quotas.map(Self.document(ofQuotas:)),
-            "user-quotas": userQuotas.map { .sorted($0.mapValues(Self.document(ofQuotas:))) },
-            "users": .items(users, document(ofUser:)),
-            "keyspaces": .items(keyspaces, \.exported),
-            "topics": .items(topics, \.exported),
-            "cache-prefixes": .items(cachePrefixes, Self.document(ofPrefix:)),
-            "acls": .items(acls, Self.document(ofACL:)),
-        ])
+        exported.appending(
+            OutputValue.present([
+                "quotas": quotas.map(Self.document(ofQuotas:)),
+                "user-quotas": userQuotas.map { .sorted($0.mapValues(Self.document(ofQuotas:))) },
+                "users": .items(users, document(ofUser:)),
+                "keyspaces": .items(keyspaces, \.exported),
+                "topics": .items(topics, \.exported),
+                "cache-prefixes": .items(cachePrefixes, Self.document(ofPrefix:)),
+                "acls": .items(acls, Self.document(ofACL:)),
+            ])
+        )
     }
 
     private static func document(ofQuotas quotas: QuotaLimits) -> OutputValue {
@@ -92,27 +91,24 @@ extension TenantResource {
         let effect = acl.deny == true ? "deny" : "allow"
         let resource = acl.resourceType.rawValue + (acl.prefix == true ? "-prefix" : "")
         let name = acl.resourceName.map(OutputValue.text) ?? .flag(true)
-        return .present([
-            effect: .text(acl.user), "operations": .texts([acl.operation.rawValue]), resource: name,
-            "host": .optional(acl.host == "*" ? nil : acl.host),
-        ])
+        return .fields(
+            OutputValue.present([
+                effect: .text(acl.user), "operations": .texts([acl.operation.rawValue]),
+                resource: name,
+                "host": .optional(acl.host == "*" ? nil : acl.host),
+            ])
+        )
     }
 }
 
 extension OutputValue {
-    /// An object of the fields that have a value.
-    fileprivate static func present(_ all: KeyValuePairs<String, OutputValue?>) -> OutputValue {
-        .fields(
-            all.map { Field(name: $0.key, value: $0.value ?? .null) }.filter { $0.value != .null }
-        )
+    /// The fields that have a value.
+    fileprivate static func present(_ all: KeyValuePairs<String, OutputValue?>) -> [Field] {
+        all.map { Field(name: $0.key, value: $0.value ?? .null) }.filter { $0.value != .null }
     }
 
     fileprivate static func sorted(_ map: [String: OutputValue]) -> OutputValue {
         .fields(map.sorted { $0.key < $1.key }.map { Field(name: $0.key, value: $0.value) })
-    }
-
-    fileprivate static func nonEmpty(_ list: [String]?) -> OutputValue {
-        if let list, !list.isEmpty { .texts(list) } else { .null }
     }
 
     fileprivate static func items<Item>(

@@ -8,10 +8,10 @@ import MartletUserInput
 
 /// Reads the YAML files of `martlet apply`; docs/operations/apply.md describes them.
 struct ManifestFile {
-    private static let tenantFields = [
-        "admins", "regions", "quotas", "user-quotas", "keyspaces", "topics", "cache-prefixes",
-        "users", "acls",
-    ]
+    private static let tenantFields =
+        TenantResource.mutableFields.map(\.kebabCaseName) + [
+            "quotas", "user-quotas", "keyspaces", "topics", "cache-prefixes", "users", "acls",
+        ]
 
     /// The fields that name an ACL's resource; each also has a form that ends in `-prefix`.
     private static let resourceTypes = ACLRule.ResourceType.allCases
@@ -55,9 +55,8 @@ struct ManifestFile {
     }
 
     private func tenant(_ field: YAMLField, name: String?) throws(CLIError) -> TenantResource {
-        var tenant = TenantResource(name: name)
-        tenant.admins = try field["admins"]?.texts()
-        tenant.regions = try field["regions"]?.texts()
+        var tenant = TenantResource(checked: try field.values(of: TenantResource.mutableFields))
+        tenant.name = name
         tenant.quotas = try field["quotas"].map(quotas)
         if let users = field["user-quotas"] { tenant.userQuotas = try userQuotas(users) }
         tenant.keyspaces = try field["keyspaces"]?.resources()
@@ -190,28 +189,26 @@ struct ManifestFile {
 }
 
 extension YAMLField {
-    fileprivate func texts() throws(CLIError) -> [String] {
-        try items().map { (item) throws(CLIError) in try item.text() }
-    }
-
     /// Reads a list of resources, each with the fields of its descriptor.
     func resources<Resource: DeclaredResource>() throws(CLIError) -> [Resource] {
         try items().map { (item) throws(CLIError) in
             try item.expectFields(Resource.fields.map(\.kebabCaseName))
-            var values: [String: JSONValue] = [:]
-            for field in Resource.fields {
-                let name = field.kebabCaseName
-                let given =
-                    try field.presence == .required
-                    ? item.required(name, example: field.example) : item[name]
-                values[field.name] = try given?.value(field.kind)
-            }
-            guard let resource = try? Resource(values: values) else {
-                preconditionFailure("a field's kind allows a value that its property cannot hold")
-            }
+            let resource = Resource(checked: try item.values(of: Resource.fields))
             try item.check(resource.validate)
             return resource
         }
+    }
+
+    fileprivate func values(of fields: [ResourceField]) throws(CLIError) -> [String: JSONValue] {
+        var values: [String: JSONValue] = [:]
+        for field in fields {
+            let name = field.kebabCaseName
+            let given =
+                try field.presence == .required
+                ? required(name, example: field.example) : self[name]
+            values[field.name] = try given?.value(field.kind)
+        }
+        return values
     }
 
     private func value(_ kind: ResourceField.Kind) throws(CLIError) -> JSONValue {
@@ -221,7 +218,8 @@ extension YAMLField {
         case .bool: return .bool(try flag())
         case .integer(let range, _):
             return .integer(try integer(in: Int(range.lowerBound)...Int(range.upperBound)))
-        case .stringList, .stringSet: return .strings(try texts())
+        case .stringList, .stringSet:
+            return .strings(try items().map { (item) throws(CLIError) in try item.text() })
         case .stringMap:
             var map: [String: String] = [:]
             for (name, value) in try entries() { map[name] = try value.argument() }

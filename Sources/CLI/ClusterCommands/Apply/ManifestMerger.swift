@@ -1,3 +1,4 @@
+import MartletJSON
 import MartletResources
 import MartletUserInput
 
@@ -47,9 +48,8 @@ struct ManifestMerger {
         of part: TenantResource,
         besides known: TenantResource
     ) -> [String] {
-        var all: [String] = []
-        if part.admins != nil, part.admins != known.admins { all.append("the field 'admins'") }
-        if part.regions != nil, part.regions != known.regions { all.append("the field 'regions'") }
+        var all = TenantResource.mutableFields.filter { part[$0] != nil && part[$0] != known[$0] }
+            .map { "the field '\($0.kebabCaseName)'" }
         if part.quotas != nil, part.quotas != known.quotas { all.append("the field 'quotas'") }
         for user in part.userQuotas?.keys.sorted() ?? [] { all.append("the quota of '\(user)'") }
         for keyspace in part.keyspaces ?? [] { all.append("keyspace '\(keyspace.name)'") }
@@ -60,19 +60,24 @@ struct ManifestMerger {
     }
 
     private static func merge(_ part: TenantResource, into tenant: inout TenantResource) {
-        func append<Item>(_ more: [Item]?, to list: inout [Item]?) {
-            if list == nil { list = more } else { list?.append(contentsOf: more ?? []) }
+        var merged = TenantResource(checked: tenant.values.merging(part.values) { $1 })
+        func append<Item>(_ list: WritableKeyPath<TenantResource, [Item]?>) {
+            // Taking the list out lets it grow in place.
+            merged[keyPath: list] = tenant[keyPath: list].take()
+            guard let more = part[keyPath: list] else { return }
+            if merged[keyPath: list]?.append(contentsOf: more) == nil {
+                merged[keyPath: list] = more
+            }
         }
-        tenant.admins = part.admins ?? tenant.admins
-        tenant.regions = part.regions ?? tenant.regions
-        tenant.quotas = part.quotas ?? tenant.quotas
-        if let quotas = part.userQuotas {
-            tenant.userQuotas = quotas.merging(tenant.userQuotas ?? [:]) { new, _ in new }
-        }
-        append(part.keyspaces, to: &tenant.keyspaces)
-        append(part.topics, to: &tenant.topics)
-        append(part.cachePrefixes, to: &tenant.cachePrefixes)
-        append(part.users, to: &tenant.users)
-        append(part.acls, to: &tenant.acls)
+        merged.quotas = part.quotas ?? tenant.quotas
+        merged.userQuotas =
+            part.userQuotas?.merging(tenant.userQuotas ?? [:]) { new, _ in new }
+            ?? tenant.userQuotas
+        append(\.keyspaces)
+        append(\.topics)
+        append(\.cachePrefixes)
+        append(\.users)
+        append(\.acls)
+        tenant = merged
     }
 }

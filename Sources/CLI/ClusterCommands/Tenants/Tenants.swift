@@ -2,6 +2,7 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
+import MartletJSON
 import MartletKeyspaceModel
 import MartletResources
 import MartletUserInput
@@ -34,25 +35,6 @@ struct Tenants: AsyncParsableCommand {
         }
     }
 
-    /// The lists that `create` sets and `update` replaces.
-    struct Lists: ParsableArguments {
-        @Option(
-            help: ArgumentHelp(
-                "A user that may do everything within the tenant. Repeatable.",
-                valueName: "user"
-            )
-        )
-        var admin: [String] = []
-
-        @Option(
-            help: ArgumentHelp(
-                "The only regions that may hold the tenant's replicas.",
-                valueName: "region,..."
-            )
-        )
-        var regions: [String] = []
-    }
-
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "create",
@@ -62,7 +44,7 @@ struct Tenants: AsyncParsableCommand {
         @Argument(help: "The tenant's name: 1 to 63 characters of a-z, 0-9 and -.")
         var name: Name
 
-        @OptionGroup var lists: Lists
+        @OptionGroup var fields: ResourceOptions<TenantResource>
 
         @Option(
             help: ArgumentHelp(
@@ -76,14 +58,13 @@ struct Tenants: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var etcd: AdminOptions
 
         func run() async throws {
-            let admins = try NameList.users(lists.admin, option: "--admin")
-            let regions = try NameList.parse(lists.regions, option: "--regions")
+            let new = try fields.resource([:])
             let quotas = try QuotaArgument.limits(quota)
             try await etcd.withClient { client, _ in
                 let tenant = try await client.createTenant(
                     name.text,
-                    admins: admins,
-                    regions: regions,
+                    admins: new.admins ?? [],
+                    regions: new.regions ?? [],
                     quotas: quotas
                 )
                 output.show(tenant.value, message: "created tenant \(tenant.name)")
@@ -154,7 +135,7 @@ struct Tenants: AsyncParsableCommand {
         @Argument(help: "The tenant's name.")
         var name: Name
 
-        @OptionGroup var lists: Lists
+        @OptionGroup var fields: ResourceOptions<TenantResource>
 
         @Flag(help: "Remove all admins.")
         var noAdmins = false
@@ -167,34 +148,28 @@ struct Tenants: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var etcd: AdminOptions
 
         func validate() throws {
-            if noAdmins, !lists.admin.isEmpty {
+            if noAdmins, fields.values["admins"] != nil {
                 throw ValidationError("--no-admins cannot be combined with --admin.")
             }
-            if allRegions, !lists.regions.isEmpty {
+            if allRegions, fields.values["regions"] != nil {
                 throw ValidationError("--all-regions cannot be combined with --regions.")
             }
-            guard noAdmins || allRegions || !lists.admin.isEmpty || !lists.regions.isEmpty else {
+            guard noAdmins || allRegions || !fields.values.isEmpty else {
                 throw ValidationError("Give --admin, --no-admins, --regions or --all-regions.")
             }
         }
 
         func run() async throws {
-            let admins = try NameList.users(lists.admin, option: "--admin")
-            let regions = try NameList.parse(lists.regions, option: "--regions")
+            let given = try fields.resource([:])
+            let (admins, regions) = (noAdmins ? [] : given.admins, allRegions ? [] : given.regions)
             try await etcd.withClient { client, _ in
-                let newAdmins = admins.isEmpty && !noAdmins ? nil : admins
-                let newRegions = regions.isEmpty && !allRegions ? nil : regions
                 if confirmation.previews {
-                    let update = UpdateTenantRequest(
-                        name.text,
-                        admins: newAdmins,
-                        regions: newRegions
-                    )
+                    let update = UpdateTenantRequest(name.text, admins: admins, regions: regions)
                     let request = DescribeTenantRequest(name: name.text, dryRun: update)
                     let _: TenantResponse = try await client.call(.describeTenant, request)
                 }
                 let isApproved = try await confirmation.approve(changing: name.text, client) {
-                    LossPlan(updating: $0, admins: newAdmins)
+                    LossPlan(updating: $0, admins: admins)
                 }
                 guard isApproved else {
                     return output.show(
@@ -204,8 +179,8 @@ struct Tenants: AsyncParsableCommand {
                 }
                 let tenant = try await client.updateTenant(
                     name.text,
-                    admins: newAdmins,
-                    regions: newRegions
+                    admins: admins,
+                    regions: regions
                 )
                 output.show(
                     tenant.value,

@@ -1,4 +1,5 @@
 import ArgumentParser
+import MartletCLISupport
 import MartletNodeSettings
 import FoundationEssentials
 
@@ -50,7 +51,7 @@ struct SettingsArguments: ParsableArguments {
 private struct SettingsHelp: ParsableArguments, CustomReflectable {
     init() {}
 
-    init(from decoder: any Decoder) throws { _ = try decoder.container(keyedBy: Key.self) }
+    init(from decoder: any Decoder) throws { _ = try decoder.container(keyedBy: OptionKey.self) }
 
     /// ArgumentParser finds a type's flags by reflection.
     var customMirror: Mirror {
@@ -68,13 +69,5 @@ private struct SettingsHelp: ParsableArguments, CustomReflectable {
         )
         let completions: [String: CompletionKind] = ["file": .file(), "directory": .directory]
         return Option<String?>(name: name, help: help, completion: completions[setting.valueName])
-    }
-
-    private struct Key: CodingKey {
-        let stringValue: String
-        var intValue: Int? { nil }
-
-        init?(stringValue: String) { self.stringValue = stringValue }
-        init?(intValue: Int) { nil }
     }
 }

@@ -183,7 +183,7 @@ struct CacheCommand: AsyncParsableCommand {
                 "Expire the key after this time, such as 10m.",
                 valueName: "duration"
             ),
-            transform: CacheCommand.milliseconds(in:)
+            transform: UnitArgument.milliseconds
         )
         var ttl: Int64?
 
@@ -251,13 +251,6 @@ struct CacheCommand: AsyncParsableCommand {
                 message: "\(confirmation.dryRun ? "would delete" : "deleted") all keys"
             )
         }
-    }
-
-    @Sendable static func milliseconds(in text: String) throws -> Int64 {
-        guard let nanoseconds = Interval.nanoseconds(in: text), nanoseconds >= 1_000_000 else {
-            throw ValidationError("expected a duration such as 500ms, 30s or 1h30m")
-        }
-        return Int64(nanoseconds / 1_000_000)
     }
 }
 

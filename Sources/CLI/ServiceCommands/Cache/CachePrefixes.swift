@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClient
+import MartletJSON
 import MartletKeyspaceModel
 import MartletResources
 import MartletUserInput
@@ -44,16 +45,18 @@ struct CachePrefixes: AsyncParsableCommand {
     }
 
     struct Put: AsyncParsableCommand {
-        enum Mode: String, ExpressibleByArgument, CaseIterable {
-            case volatile
-            case writeThrough = "write-through"
-            case writeBack = "write-back"
-            case durable
-        }
+        typealias Fields = ResourceOptions<CachePrefixResource>
 
-        enum Field: String, ExpressibleByArgument, CaseIterable {
-            case regions
-            case leaderRegion = "leader-region"
+        struct Mode: ExpressibleByArgument {
+            static let allValueStrings = CachePrefixResource.Mode.allCases.map(\.rawValue)
+            static var defaultCompletionKind: CompletionKind { .list(allValueStrings) }
+
+            let value: CachePrefixResource.Mode
+
+            init?(argument: String) {
+                guard let value = CachePrefixResource.Mode(rawValue: argument) else { return nil }
+                self.value = value
+            }
         }
 
         static let configuration = CommandConfiguration(
@@ -73,96 +76,57 @@ struct CachePrefixes: AsyncParsableCommand {
 
         @Argument(help: "The beginning of the keys, such as 'user:'; empty for all keys.")
         var prefix: String
-        @Option(help: "Where writes go.") var mode: Mode
+        @Option(
+            name: .customLong("mode"),
+            help: ArgumentHelp("Where writes go.", valueName: "mode")
+        )
+        var choice: Mode
+        @OptionGroup var fields: Fields
 
         @Option(
-            help: ArgumentHelp(
-                "The keyspace that holds the keys. (default: default)",
-                valueName: "name"
-            )
+            help: ArgumentHelp("Clear a placement option. Repeatable.", valueName: "option"),
+            completion: .list(Fields.Clearable.allValueStrings)
         )
-        var keyspace: String?
-
-        @Option(
-            help: ArgumentHelp(
-                "For write-back, when a write is flushed. (default: 1s)",
-                valueName: "duration"
-            ),
-            transform: CacheCommand.milliseconds(in:)
-        )
-        var delay: Int64?
-
-        @Flag(
-            help:
-                "Let the cache discard the history of the whole keyspace, which etcd clients then cannot read."
-        )
-        var compact = false
-
-        @Flag(
-            inversion: .prefixedNo,
-            help: "Let FLUSHDB, FLUSHALL and 'cache flush' delete the prefix's stored keys."
-        )
-        var clearable: Bool?
-
-        @Option(
-            help: ArgumentHelp(
-                "For a durable prefix, the number of partitions; another number splits or merges them. (default: 1)",
-                valueName: "count"
-            )
-        )
-        var partitions: Int?
-
-        @Option(
-            help: ArgumentHelp("How many nodes hold each partition. (default: 3)", valueName: "3|5")
-        )
-        var replicas: Int64?
-
-        @OptionGroup var location: RegionOptions
-
-        @Option(help: ArgumentHelp("Clear a placement option. Repeatable.", valueName: "option"))
-        var unset: [Field] = []
+        var unset: [Fields.Clearable] = []
 
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
-        private var wanted: CachePrefixResource {
-            var wanted = CachePrefixResource(nil, mode: .init(rawValue: mode.rawValue) ?? .volatile)
-            wanted.keyspace = wanted.mode.hasKeyspace ? keyspace ?? "default" : nil
-            (wanted.delayMs, wanted.partitions, wanted.replicas) = (
-                delay.map { Int($0) }, partitions, replicas
+        private var mode: CachePrefixResource.Mode { choice.value }
+
+        private func declared() throws -> CachePrefixResource {
+            try fields.resource(
+                ["prefix": .string(prefix), "mode": .string(mode.rawValue)],
+                clearing: unset
             )
-            (wanted.compact, wanted.clearable) = (compact ? true : nil, clearable)
-            wanted.regions = unset.contains(.regions) ? [] : location.regions
-            wanted.leaderRegion = unset.contains(.leaderRegion) ? "" : location.leaderRegion
-            return wanted
         }
 
         func validate() throws {
-            if mode == .volatile, keyspace != nil || compact || clearable != nil {
+            let wanted = try declared()
+            let isBacked = wanted.keyspace != nil || wanted.compact != nil
+            if mode == .volatile, isBacked || wanted.clearable != nil {
                 throw ValidationError(
                     "a volatile prefix has no --keyspace, --compact or --clearable"
                 )
             }
-            if mode != .writeBack, delay != nil {
+            if mode != .writeBack, wanted.delayMs != nil {
                 throw ValidationError("only write-back has a --delay")
             }
-            if mode == .durable, keyspace != nil || compact {
+            if mode == .durable, isBacked {
                 throw ValidationError("a durable prefix has no --keyspace or --compact")
             }
-            if mode != .durable, partitions != nil || wanted.hasPlacement {
+            if mode != .durable, wanted.partitions != nil || wanted.hasPlacement {
                 throw ValidationError(
                     "only a durable prefix has --partitions, --replicas and regions"
                 )
             }
-            if unset.contains(.regions) && location.regions != nil
-                || unset.contains(.leaderRegion) && location.leaderRegion != nil
-            {
-                throw ValidationError("an option cannot be both given and unset")
-            }
         }
 
         func run() async throws {
+            var wanted = try declared()
+            wanted.prefix = nil
+            if mode.hasKeyspace { wanted.keyspace = wanted.keyspace ?? "default" }
             let request = try ServiceRequest(
                 "cache.prefix",
                 .put,
@@ -184,7 +148,7 @@ struct CachePrefixes: AsyncParsableCommand {
                 )
             }
             stored.show(output)
-            guard !compact, wanted.mode.hasKeyspace else { return }
+            guard wanted.compact != true, mode.hasKeyspace else { return }
             Output.note(
                 "overwritten values take room until the keyspace is compacted: "
                     + "add --compact unless etcd clients need its history"

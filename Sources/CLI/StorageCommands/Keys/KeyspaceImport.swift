@@ -3,6 +3,7 @@ import MartletBackup
 import MartletCLISupport
 import MartletClientCore
 import MartletKeyspaceModel
+import MartletResources
 
 extension Keyspaces {
     struct Import: AsyncParsableCommand {
@@ -28,7 +29,7 @@ extension Keyspaces {
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
         func run() async throws {
-            var options = KeyspaceImporter.Options(policy: placement.policy)
+            var options = KeyspaceImporter.Options(policy: try placement.policy)
             options.minimumBump = revisions.minimumBump
             // Connecting first reports wrong endpoints and logins at once; the import would retry them.
             try await etcd.withClient(.cluster) { _, target in

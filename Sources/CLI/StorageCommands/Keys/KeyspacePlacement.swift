@@ -1,32 +1,13 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletJSON
 import MartletKeyspaceModel
+import MartletResources
 
 extension Keyspaces {
     /// The placement options of `create` and `set`.
-    struct PlacementOptions: ParsableArguments {
-        @Option(help: ArgumentHelp("How many nodes hold the keyspace.", valueName: "3|5"))
-        var replicas: Int64?
-
-        @OptionGroup var location: RegionOptions
-
-        /// Nil if no option was given.
-        var policy: KeyspacePolicy? {
-            let policy = KeyspacePolicy(
-                replicas: replicas ?? 0,
-                regions: location.regions ?? [],
-                leaderRegion: location.leaderRegion ?? ""
-            )
-            return policy == KeyspacePolicy() ? nil : policy
-        }
-
-        func validate() throws {
-            if let replicas, replicas != 3, replicas != 5 {
-                throw ValidationError("Invalid --replicas \(replicas): expected 3 or 5.")
-            }
-        }
-    }
+    typealias PlacementOptions = ResourceOptions<KeyspaceResource>
 
     struct Change: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
@@ -42,42 +23,36 @@ extension Keyspaces {
                 """
         )
 
-        enum Field: String, ExpressibleByArgument, CaseIterable {
-            case replicas
-            case regions
-            case leaderRegion = "leader-region"
-        }
-
         @Argument(help: "The keyspace's name.", completion: .keyspace)
         var name: String
 
         @OptionGroup(title: "Placement") var placement: PlacementOptions
 
-        @Option(help: ArgumentHelp("Clear a placement option. Repeatable.", valueName: "option"))
-        var unset: [Field] = []
+        @Option(
+            help: ArgumentHelp("Clear a placement option. Repeatable.", valueName: "option"),
+            completion: .list(PlacementOptions.Clearable.allValueStrings)
+        )
+        var unset: [PlacementOptions.Clearable] = []
 
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
         func validate() throws {
-            guard placement.policy != nil || !unset.isEmpty else {
+            guard !placement.values.isEmpty || !unset.isEmpty else {
                 throw ValidationError(
                     "Nothing to change: give --replicas, --regions, --leader-region or --unset."
                 )
             }
-            if let field = unset.first(where: isGiven)?.rawValue {
-                throw ValidationError("--\(field) and --unset \(field) cannot be combined.")
-            }
         }
 
         func run() async throws {
+            let keyspace = try placement.resource(["name": .string(name)], clearing: unset)
             try await etcd.withClient(.cluster) { client, _ in
-                let location = placement.location
                 let policy = try await client.setKeyspacePolicy(
                     name,
-                    replicas: unset.contains(.replicas) ? 0 : placement.replicas,
-                    regions: unset.contains(.regions) ? [] : location.regions,
-                    leaderRegion: unset.contains(.leaderRegion) ? "" : location.leaderRegion
+                    replicas: keyspace.replicas,
+                    regions: keyspace.regions,
+                    leaderRegion: keyspace.leaderRegion
                 )
                 output.show(
                     ["name": .text(name), "changed": .flag(true), "policy": policy.value],
@@ -85,13 +60,12 @@ extension Keyspaces {
                 )
             }
         }
+    }
+}
 
-        private func isGiven(_ field: Field) -> Bool {
-            switch field {
-            case .replicas: placement.replicas != nil
-            case .regions: placement.location.regions != nil
-            case .leaderRegion: placement.location.leaderRegion != nil
-            }
-        }
+extension ResourceOptions<KeyspaceResource> {
+    /// Nil if no option was given.
+    var policy: KeyspacePolicy? {
+        get throws { try resource(["name": ""]).policy }
     }
 }

@@ -17,39 +17,66 @@ struct CatalogRoutes: APIRoutes {
 
     func add(to table: inout RouteTable) {
         table.metered(as: .feature) { table in
-            table.add(.get, "services", query: PageRequest.parameters, list)
+            table.addList("services", by: \.name, list)
             table.add(
                 .get,
                 "services/{name}",
                 query: ["after", "wait_ms"],
+                returns: ServiceDetails.self,
                 for: .applications,
                 get
             )
-            table.add(.put, Self.instance, for: .applications, register)
-            table.add(.patch, Self.instance, query: ["session"], for: .applications, update)
+            table.add(
+                .put,
+                Self.instance,
+                takes: InstanceRegistration.self,
+                returns: ServiceInstance.self,
+                for: .applications,
+                register
+            )
+            table.add(
+                .patch,
+                Self.instance,
+                query: ["session"],
+                takes: InstanceChange.self,
+                returns: ServiceInstance.self,
+                for: .applications,
+                update
+            )
             table.add(.delete, Self.instance, query: ["session"], for: .applications, deregister)
             table.metered(as: .heartbeat) {
                 $0.add(
                     .post,
                     Self.instance + "/heartbeat",
                     query: ["session"],
+                    returns: ServiceInstance.self,
                     for: .applications,
                     renew
                 )
             }
-            table.add(.put, Self.policy, query: ["if_revision"] + Consent.parameters, setPolicy)
+            table.add(
+                .put,
+                Self.policy,
+                query: ["if_revision"] + Consent.parameters,
+                takes: ServicePolicy.self,
+                setPolicy
+            )
             table.add(.delete, Self.policy, query: Consent.parameters, deletePolicy)
-            table.add(.get, "prometheus/targets", query: ["service"], for: .applications, targets)
+            table.add(
+                .get,
+                "prometheus/targets",
+                query: ["service"],
+                returns: [PrometheusTarget].self,
+                for: .applications,
+                targets
+            )
         }
     }
 
-    private func list(_ request: APIRequest, _ caller: Caller) async throws -> Response {
-        let (paging, permissions) = (try PageRequest(request), caller.permissions)
-        let visible = try await catalogs.current(for: caller).view.services.values.filter {
-            permissions.allows(.describe, .service($0.name))
-        }
-        let (services, page) = paging.select(visible, by: \.name)
-        return try .json(page.with(services.map(\.summary)))
+    private func list(_ request: APIRequest, _ caller: Caller) async throws -> [ServiceSummary] {
+        let permissions = caller.permissions
+        return try await catalogs.current(for: caller).view.services.values
+            .filter { permissions.allows(.describe, .service($0.name)) }.map(\.summary)
     }
 
     /// Every poll starts with a linearizable read, so a node that is cut off fails the next one.

@@ -1,7 +1,7 @@
 internal import MartletServiceModel
 
 /// One instance as a target group of Prometheus's HTTP service discovery.
-struct PrometheusTarget: Encodable {
+struct PrometheusTarget: Codable {
     let targets: [String]
     let labels: [String: String]
 

@@ -6,7 +6,7 @@ internal import MartletSchemas
 
 /// The registry's routes under `/api/v1`, which give the console a whole page in one request.
 struct ConsoleRoutes {
-    private struct Summary: Encodable {
+    private struct Summary: Codable {
         let name: SubjectName
         let type: SchemaFormat?
         let latestVersion: Int32?
@@ -27,7 +27,7 @@ struct ConsoleRoutes {
         }
     }
 
-    private struct Version: Encodable {
+    private struct Version: Codable {
         let version: Int32
         let id: Int32
         let deleted: Bool
@@ -47,16 +47,16 @@ struct ConsoleRoutes {
     let registry: SchemaRegistry
 
     func add(to table: inout RouteTable) {
-        table.add(.get, "subjects", query: PageRequest.parameters) { request, caller in
+        table.addRead("subjects", query: PageRequest.parameters) { request, caller in
             let (wanted, access) = (try PageRequest(request), SubjectAccess(caller))
             let view = try await registry.snapshot(for: caller).view
             let names = view.subjects.filter {
                 !$1.versions.isEmpty && access.allows(.describe, $0)
             }
             let (items, page) = wanted.select(Array(names.keys), by: \.description)
-            return try .json(page.with(items.map { Summary($0, in: view) }))
+            return page.with(items.map { Summary($0, in: view) })
         }
-        table.add(.get, "subjects/{name}") { request, caller in
+        table.add(.get, "subjects/{name}", returns: Summary.self) { request, caller in
             try await respond(request, caller, .describe) { subject, view throws(RegistryError) in
                 _ = try view.version(nil, of: subject, includingDeleted: true)
                 var summary = Summary(subject, in: view)
@@ -64,14 +64,21 @@ struct ConsoleRoutes {
                 return summary
             }
         }
-        table.add(.post, "subjects/{name}/versions") { request, caller in
+        table.add(
+            .post,
+            "subjects/{name}/versions",
+            takes: NewVersion.self,
+            returns: SubjectRecord.Version.self
+        ) { request, caller in
             do {
                 return try .json(await register(request, caller))
             } catch let error as RegistryError {
                 throw APIError(registry: error)
             }
         }
-        table.add(.get, "subjects/{name}/versions/{version}") { request, caller in
+        table.add(.get, "subjects/{name}/versions/{version}", returns: Version.self) {
+            request,
+            caller in
             let number = try request.integer("version", in: 1...Int32.max)
             return try await respond(request, caller, .read) {
                 subject,

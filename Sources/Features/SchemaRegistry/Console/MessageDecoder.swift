@@ -5,7 +5,7 @@ internal import MartletEnvironment
 public import MartletSchemas
 
 /// A key or value as its schema describes it.
-public struct DecodedMessageField: Encodable, Sendable {
+public struct DecodedMessageField: Codable, Sendable {
     let schemaId: Int32
 
     /// JSON text, unless there is an `error`.

@@ -44,7 +44,9 @@ struct AdminRoleCheck {
     /// Returns whether the operation affects who is an admin.
     private mutating func replay(_ operation: PlannedChange.Operation) -> Bool {
         switch operation {
-        case .updateTenant(let admins?, _): tenant.admins = admins
+        case .updateTenant(let update):
+            guard let admins = update.admins else { return false }
+            tenant.admins = admins
         case .addACL(let rule):
             guard let binding = Self.binding(of: rule) else { return false }
             tenant.acls.append(binding)

@@ -12,7 +12,9 @@ internal import MartletResources
 enum ApplyRoutes {
     static func add(to table: inout RouteTable, cache: (any CachePrefixService)?) {
         ExportRoutes.add(to: &table, cache: cache)
-        table.add(.post, "apply") { request, caller in
+        table.add(.post, "apply", takes: ApplyRequest.self, returns: ApplyResponse.self) {
+            request,
+            caller in
             let body = try await request.body(ApplyRequest.self)
             try Manifest(tenants: body.tenants).validate(own: caller.tenantName)
             var plans: [(tenant: ManagedTenant, changes: [PlannedChange])] = []

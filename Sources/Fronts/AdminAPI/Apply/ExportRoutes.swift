@@ -13,7 +13,7 @@ internal import MartletSessions
 /// The current state as a manifest, read in the same way as `apply` reads it.
 enum ExportRoutes {
     static func add(to table: inout RouteTable, cache: (any CachePrefixService)?) {
-        table.add(.get, "export", query: ["tenant"]) { request, caller in
+        table.addRead("export", query: ["tenant"]) { request, caller in
             let summaries: [TenantSummary]
             if let name = request["tenant"] {
                 summaries = [try await caller.client.perform(DescribeTenantRequest(name: name))]
@@ -32,7 +32,7 @@ enum ExportRoutes {
             for tenant in summaries.compactMap({ image.tenancy[name: $0.name] }) {
                 omitted += omissions(of: tenant, in: image).map { "tenant \(tenant.name): \($0)" }
             }
-            return try .json(ExportResponse(tenants: tenants, omitted: omitted))
+            return ExportResponse(tenants: tenants, omitted: omitted)
         }
     }
 

@@ -4,6 +4,7 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletCryptography
+internal import MartletJSON
 internal import MartletKafkaWire
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
@@ -29,7 +30,7 @@ struct ManagedTenant {
     func state(managedBy desired: TenantResource) async throws -> TenantState? {
         var state = TenantState()
         let client = caller.client
-        if !prefix.isEmpty || desired.admins != nil || desired.regions != nil
+        if !prefix.isEmpty || TenantResource.mutableFields.contains(where: { desired[$0] != nil })
             || desired.quotas != nil
             || desired.userQuotas != nil || desired.users != nil
         {
@@ -222,17 +223,8 @@ struct ManagedTenant {
             try await caller.client(forTopicsOf: name).perform(
                 DeleteTopic(ByteSlice(planned.change.name))
             )
-        case .createTenant(let admins, let regions, let quotas):
-            try await client.perform(
-                CreateTenantRequest(
-                    name: name,
-                    admins: admins,
-                    regions: regions,
-                    quotas: quotas.limits
-                )
-            )
-        case .updateTenant(let admins, let regions):
-            try await client.updateTenant(name, admins: admins, regions: regions)
+        case .createTenant(let tenant): try await client.create(tenant, named: name)
+        case .updateTenant(let update): try await client.update(update, named: name)
         case .setQuotas(let quotas, let user):
             _ = try await client.update(quotas: quotas, tenant: name, user: user)
         case .createKeyspace(let keyspace):

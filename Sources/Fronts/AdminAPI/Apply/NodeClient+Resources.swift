@@ -50,9 +50,31 @@ extension NodeClient {
         )
     }
 
-    /// Replaces the lists that are not nil.
-    func updateTenant(_ name: String, admins: [String]?, regions: [String]?) async throws {
-        try await perform(UpdateTenantRequest(name, admins: admins, regions: regions))
+    func create(_ tenant: TenantResource, named name: String) async throws {
+        try await perform(
+            CreateTenantRequest(
+                name: name,
+                admins: tenant.admins ?? [],
+                regions: tenant.regions ?? [],
+                quotas: tenant.quotas?.limits ?? []
+            )
+        )
+    }
+
+    func update(_ tenant: TenantUpdate, named name: String, isDryRun: Bool = false) async throws {
+        let lists = UpdateTenantRequest(name, admins: tenant.admins, regions: tenant.regions)
+        if isDryRun {
+            try await perform(DryRun(lists))
+        } else if tenant.admins != nil || tenant.regions != nil {
+            try await perform(lists)
+        }
+        guard let isSuspended = tenant.suspended else { return }
+        let suspension = SuspendTenantRequest(name: name, isSuspended: isSuspended)
+        if !isDryRun {
+            try await perform(suspension)
+        } else if isSuspended {
+            try await perform(DryRun(suspension))
+        }
     }
 
     func update(_ keyspace: KeyspaceResource, named name: String) async throws {
@@ -70,6 +92,7 @@ extension NodeClient {
 
 extension Caller {
     func setUser(_ name: String, password: String, isNew: Bool) async throws {
+        try UserResource.validate(password: password)
         let request = try await hash {
             SetUserRequest(name: name, password: ByteSlice(password), isNew: isNew)
         }

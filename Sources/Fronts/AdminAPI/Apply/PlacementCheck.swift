@@ -36,12 +36,15 @@ struct PlacementCheck {
         let stored = controller.image.tenancy[name: tenant]?.qualify(name)
         let rights = caller.permissions
         switch planned.operation {
-        case .createTenant(let admins, let regions, _):
+        case .createTenant(let new):
+            let (admins, regions) = (new.admins ?? [], new.regions ?? [])
             return .tenancyChanged(
                 .tenantCreated(tenant, admins: admins, regions: regions, quotas: Quotas())
             )
-        case .updateTenant(_, let regions?):
-            return .tenancyChanged(.tenantUpdated(tenant, admins: nil, regions: regions))
+        case .updateTenant(let update):
+            return update.regions.map {
+                .tenancyChanged(.tenantUpdated(tenant, admins: nil, regions: $0))
+            }
         case .createKeyspace(let keyspace):
             let policy = PlacementPolicy().amended(by: keyspace)
             guard let stored, policy != PlacementPolicy(),

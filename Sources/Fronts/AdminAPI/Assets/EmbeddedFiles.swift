@@ -6,7 +6,7 @@ enum EmbeddedFiles {
     static let all: [String: [UInt8]] = {
         var files: [String: [UInt8]] = [:]
         while case let asset = martlet_asset_at(files.count), let path = asset.path {
-            let bytes = Array(UnsafeBufferPointer(start: asset.bytes, count: asset.count))
+            let bytes = Array(String(cString: asset.text).utf8)
             let old = files.updateValue(bytes, forKey: String(cString: path))
             precondition(old == nil, "a file is embedded twice")
         }

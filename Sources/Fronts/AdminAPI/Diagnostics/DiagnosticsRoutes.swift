@@ -11,8 +11,10 @@ internal import MartletResources
 
 /// What `martlet doctor`, `top` and `debug bundle` show; the etcd front decides who may see it.
 enum DiagnosticsRoutes {
+    private struct Findings: Codable { let checks: [CheckResult] }
+
     static func add(to table: inout RouteTable) {
-        table.add(.get, "health") { _, caller in
+        table.addRead("health") { _, caller in
             let isTenant = caller.identity.tenant != .default && !caller.permissions.isClusterAdmin
             let client = try await caller.client.cluster()
             let facts =
@@ -21,29 +23,27 @@ enum DiagnosticsRoutes {
                 : readFacts(for: caller, from: client, withTraffic: false)
             var summary = HealthSummary(facts)
             summary.checks = await namingPrefixes(in: summary.checks, for: caller)
-            return try .json(summary)
+            return summary
         }
-        table.add(.get, "diagnostics") { _, caller in
+        table.addRead("diagnostics") { _, caller in
             let facts = try await readFacts(for: caller, from: caller.client.cluster())
-            return try .json([
-                "checks": await namingPrefixes(in: Checks.run(on: facts), for: caller)
-            ])
+            return Findings(checks: await namingPrefixes(in: Checks.run(on: facts), for: caller))
         }
-        table.add(.get, "traffic", query: ["limit", "history_ms"]) { request, caller in
+        table.addRead("traffic", query: ["limit", "history_ms"]) { request, caller in
             let limit = try request.limit
             let span = try request.integer("history_ms", in: 0...APILimits.integerMax) ?? 0
             let traffic = try await caller.client.cluster().traffic(historyMs: span)
-            return try .json(traffic.limited(to: limit))
+            return traffic.limited(to: limit)
         }
-        table.add(.get, "events", query: ["limit"]) { request, caller in
+        table.addRead("events", query: ["limit"]) { request, caller in
             let limit = try request.limit
             let answers = try await caller.client.cluster().reports([.events])
-            return try .json(["items": Array(answers.events.suffix(limit).reversed())])
+            return Page(items: Array(answers.events.suffix(limit).reversed()))
         }
-        table.add(.get, "slow-requests", query: ["limit"]) { request, caller in
+        table.addRead("slow-requests", query: ["limit"]) { request, caller in
             let limit = try request.limit
             let answers = try await caller.client.cluster().reports([.slowRequests])
-            return try .json(["items": Array(answers.slowRequests.suffix(limit).reversed())])
+            return Page(items: Array(answers.slowRequests.suffix(limit).reversed()))
         }
         table.add(.get, "debug-bundle") { _, caller in try await bundle(for: caller) }
     }

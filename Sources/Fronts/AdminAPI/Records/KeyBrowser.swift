@@ -6,7 +6,7 @@ internal import MartletKeyspaceModel
 internal import MartletResources
 
 /// A key in a response.
-struct KeyView: Encodable, Sendable {
+struct KeyView: Codable, Sendable {
     /// `put` or `delete`, for a change.
     var type: String?
     let key: BytesField
@@ -53,7 +53,7 @@ struct KeyBrowser: Sendable {
         var nextCursor: String?
     }
 
-    struct Changes: Encodable, Sendable {
+    struct Changes: Codable, Sendable {
         var items: [KeyView] = []
 
         /// All changes up to this revision have been returned.

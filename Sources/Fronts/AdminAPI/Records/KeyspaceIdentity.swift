@@ -4,7 +4,7 @@ internal import MartletController
 internal import MartletModel
 
 /// A page that a cursor of one keyspace continues.
-protocol KeyspacePage: Encodable, SendableMetatype {
+protocol KeyspacePage: Codable, SendableMetatype {
     var nextCursor: String? { get set }
 }
 

@@ -18,7 +18,7 @@ enum AccessRoutes {
 
     private struct NewPassword: Codable { let password: String }
 
-    private struct UserRow: Encodable {
+    private struct UserRow: Codable {
         let name: String
         let mechanisms: [String]
 
@@ -35,15 +35,19 @@ enum AccessRoutes {
         let remove: [ACLRule]?
     }
 
+    private struct ACLCounts: Codable { var added = 0, removed = 0 }
+
     static func add(to table: inout RouteTable) {
         addUsers(to: &table)
-        table.add(.get, "acls", query: PageRequest.parameters + ["tenant"]) { request, caller in
-            let (paging, tenant) = try (PageRequest(request), request.tenant)
-            let all = try await caller.client.perform(ListACLsRequest(tenant: tenant)).acls
-            let (acls, page) = paging.select(all.map(ACLRule.init), by: \.description)
-            return try .json(page.with(acls))
+        table.addList("acls", query: ["tenant"], by: \.description) { request, caller in
+            try await caller.client.perform(ListACLsRequest(tenant: request.tenant)).acls.map(
+                ACLRule.init
+            )
         }
-        table.add(.patch, "acls", query: ["tenant"] + Consent.parameters) { request, caller in
+        let query = ["tenant"] + Consent.parameters
+        table.add(.patch, "acls", query: query, takes: ACLUpdate.self, returns: ACLCounts.self) {
+            request,
+            caller in
             let (update, tenant) = try await (request.body(ACLUpdate.self), request.tenant)
             let (added, removed) = (update.add ?? [], update.remove ?? [])
             // The cluster validates new ACLs, and a stored one can be removed whatever its user is.
@@ -58,38 +62,29 @@ enum AccessRoutes {
                 let found = stored.acls.map(ACLRule.init).filter(named.contains)
                 return try .plan(LossPlan(removing: found, tenant: stored.tenant))
             }
-            var counts = ["added": 0, "removed": 0]
+            var counts = ACLCounts()
             if !added.isEmpty {
-                counts["added"] = try await caller.client.perform(addition).acls.count
+                counts.added = try await caller.client.perform(addition).acls.count
             }
             if !removed.isEmpty {
-                counts["removed"] = try await caller.client.perform(removal).acls.count
+                counts.removed = try await caller.client.perform(removal).acls.count
             }
             return try .json(counts)
         }
     }
 
     private static func addUsers(to table: inout RouteTable) {
-        table.add(.get, "users", query: PageRequest.parameters) { request, caller in
-            let paging = try PageRequest(request)
-            let (users, page) = paging.select(
-                try await caller.client.perform(ListUsersRequest()),
-                by: \.name
-            )
-            return try .json(page.with(users.map(UserRow.init)))
+        table.addList("users", by: \.name) { _, caller in
+            try await caller.client.perform(ListUsersRequest()).map(UserRow.init)
         }
-        table.add(.post, "users") { request, caller in
+        table.add(.post, "users", takes: NewUser.self) { request, caller in
             let user = try await request.body(NewUser.self)
-            try await set(user.name, password: user.password, isNew: true, caller)
+            try await caller.setUser(user.name, password: user.password, isNew: true)
             return try .created(user.name)
         }
-        table.add(.patch, "users/{name}") { request, caller in
-            try await set(
-                request.path(),
-                password: request.body(NewPassword.self).password,
-                isNew: false,
-                caller
-            )
+        table.add(.patch, "users/{name}", takes: NewPassword.self) { request, caller in
+            let (name, body) = try await (request.path(), request.body(NewPassword.self))
+            try await caller.setUser(name, password: body.password, isNew: false)
             return .done
         }
         table.add(.delete, "users/{name}", query: Consent.parameters) { request, caller in
@@ -101,28 +96,6 @@ enum AccessRoutes {
             }
             try await caller.client.perform(deletion)
             return .done
-        }
-    }
-
-    private static func set(
-        _ name: String,
-        password: String,
-        isNew: Bool,
-        _ caller: Caller
-    ) async throws {
-        try UserResource.validate(password: password)
-        try await caller.setUser(name, password: password, isNew: isNew)
-    }
-}
-
-extension APIRequest {
-    /// The tenant that the query names; an unset shell variable must not select the caller's own.
-    fileprivate var tenant: String {
-        get throws(APIError) {
-            guard self["tenant"] != "" else {
-                throw APIError(.invalidRequest, "tenant must not be empty")
-            }
-            return self["tenant"] ?? ""
         }
     }
 }

@@ -17,14 +17,12 @@ enum AuditRoutes {
     }
 
     static func add(to table: inout RouteTable, largeWork: LargeWorkQueue) {
-        table.add(.get, "audit", query: PageRequest.parameters + ["outcome"]) { request, caller in
+        table.addRead("audit", query: PageRequest.parameters + ["outcome"]) { request, caller in
             guard caller.identity.tenant == .default else {
                 caller.audit("ReadAudit", "topic \(SystemTopic.audit)", .denied)
                 throw APIError(.forbidden, "the audit log belongs to the tenant 'default'")
             }
-            return try await caller.client.withStreams {
-                try .json(await list(request, $0, largeWork))
-            }
+            return try await caller.client.withStreams { try await list(request, $0, largeWork) }
         }
     }
 

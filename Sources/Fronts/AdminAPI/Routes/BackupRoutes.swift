@@ -25,16 +25,16 @@ enum BackupRoutes {
     }
 
     private static func addBackups(to table: inout RouteTable, jobs: BackupJobs?) {
-        table.add(.get, "backups", query: ["limit", "cursor"]) { request, caller in
+        table.addRead("backups", query: ["limit", "cursor"]) { request, caller in
             let jobs = try await authorize(caller, to: "ListBackups", jobs)
             let cursor = request["cursor"].flatMap { $0.isEmpty ? nil : $0 }
             if let cursor, !BackupSummary.isValidID(cursor) { throw Cursor.invalid }
             let limit = try request.limit
-            return try .json(
-                await find { try await BackupListing(jobs, cursor: cursor, limit: limit) }
-            )
+            return try await find { try await BackupListing(jobs, cursor: cursor, limit: limit) }
         }
-        table.add(.post, "backups") { request, caller in
+        table.add(.post, "backups", takes: CreateRequest.self, returns: BackupJob.self) {
+            request,
+            caller in
             let jobs = try await authorize(caller, to: "StartBackup", jobs)
             let body = try await request.body(CreateRequest.self)
             return try await start("StartBackup", "cluster", caller) {
@@ -45,13 +45,11 @@ enum BackupRoutes {
                 )
             }
         }
-        table.add(.get, "backups/{name}") { request, caller in
+        table.addRead("backups/{name}") { request, caller in
             let jobs = try await authorize(caller, to: "DescribeBackup", jobs)
-            return try .json(
-                await explaining { try await BackupContents(open(request.path(), jobs)) }
-            )
+            return try await explaining { try await BackupContents(open(request.path(), jobs)) }
         }
-        table.add(.post, "backups/{name}/verify") { request, caller in
+        table.add(.post, "backups/{name}/verify", returns: BackupJob.self) { request, caller in
             let jobs = try await authorize(caller, to: "VerifyBackup", jobs)
             return try .json(await explaining { try await jobs.verify(open(request.path(), jobs)) })
         }
@@ -74,7 +72,9 @@ enum BackupRoutes {
     }
 
     private static func addJobs(to table: inout RouteTable, jobs: BackupJobs?) {
-        table.add(.post, "restores") { request, caller in
+        table.add(.post, "restores", takes: RestoreRequest.self, returns: BackupJob.self) {
+            request,
+            caller in
             let jobs = try await authorize(caller, to: "StartRestore", jobs)
             let body = try await request.body(RestoreRequest.self)
             if let problem = body.problem { throw APIError(.invalidRequest, problem) }
@@ -91,7 +91,12 @@ enum BackupRoutes {
                 try await jobs.restores.start(body, by: caller.identity, from: caller.host)
             }
         }
-        table.add(.post, "backup-jobs/{name}/resume") { request, caller in
+        table.add(
+            .post,
+            "backup-jobs/{name}/resume",
+            takes: RestoreConsent.self,
+            returns: BackupJob.self
+        ) { request, caller in
             let jobs = try await authorize(caller, to: "ResumeRestore", jobs)
             let (id, body) = (try request.path(), try await request.body(RestoreConsent.self))
             let job = try await find { try await jobs.job(id) }
@@ -105,25 +110,25 @@ enum BackupRoutes {
                     ?? job
             }
         }
-        table.add(.get, "backup-jobs") { _, caller in
+        table.addRead("backup-jobs") { _, caller in
             let jobs = try await authorize(caller, to: "ListBackupJobs", jobs)
             let items = try await find { try await jobs.list() }
-            return try .json(Page(items: items, total: items.count))
+            return Page(items: items, total: items.count)
         }
-        table.add(.delete, "backup-jobs/{name}") { request, caller in
+        table.add(.delete, "backup-jobs/{name}", returns: BackupJob.self) { request, caller in
             let jobs = try await authorize(caller, to: "CancelBackupJob", jobs)
             let id = try request.path()
             let job = try await find { try await jobs.cancel(id) }
             caller.audit("CancelBackupJob", "job \(job.id), backup \(job.backup)", .succeeded)
             return try .json(job)
         }
-        table.add(.get, "backup-jobs/{name}") { request, caller in
+        table.addRead("backup-jobs/{name}") { request, caller in
             // In an open cluster, the ACLs that a job restores may take the caller's rights away.
             if caller.metadata.tenancy.requiresAuthentication {
                 try requireAdmin(caller, to: "DescribeBackupJob")
             }
             let id = try request.path()
-            return try .json(await find { try await jobs?.job(id) })
+            return try await find { try await jobs?.job(id) }
         }
     }
 

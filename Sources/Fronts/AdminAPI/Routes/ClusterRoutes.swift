@@ -18,19 +18,22 @@ enum ClusterRoutes {
     private struct DeletionScope: Codable { let topic: String? }
 
     static func add(to table: inout RouteTable) {
-        table.add(.get, "cluster", query: ["consistency"]) { request, caller in
+        table.add(.get, "cluster", query: ["consistency"], returns: ClusterView.self) {
+            request,
+            caller in
             let consistency: Consistency? = try request.choice("consistency")
             let report = try await caller.client.perform(
                 DescribeCluster(consistency == .linearizable ? .current : .local)
             )
             return try await caller.compute { try .json(ClusterView(report, caller.metadata)) }
         }
-        table.add(.get, "cluster/deletion") { _, caller in
-            try .json(DeletionView(await caller.client.perform(DescribeDeletionRequest()).response))
+        table.addRead("cluster/deletion") { _, caller in
+            DeletionView(try await caller.client.perform(DescribeDeletionRequest()).response)
         }
         for (action, isPaused) in [("pause", true), ("resume", false)] {
             let query = isPaused ? [] : Consent.parameters
-            table.add(.post, "cluster/deletion/\(action)", query: query) { request, caller in
+            table.add(.post, "cluster/deletion/\(action)", query: query, takes: DeletionScope.self)
+            { request, caller in
                 let topic = try await request.body(DeletionScope.self).topic
                 guard topic != "" else {
                     throw APIError(.invalidRequest, "the topic's name is empty")
@@ -46,13 +49,13 @@ enum ClusterRoutes {
                 return .done
             }
         }
-        table.add(.get, "moves") { _, caller in
+        table.add(.get, "moves", returns: MovesView.self) { _, caller in
             let survey = try await caller.client.perform(ListMovesRequest())
             return try await caller.compute {
                 try .json(MovesView(survey.response(includePlanned: true)))
             }
         }
-        table.add(.patch, "moves") { request, caller in
+        table.add(.patch, "moves", takes: Pause.self) { request, caller in
             let isPaused = try await request.body(Pause.self).paused
             try await caller.client.cluster().setRebalancing(isEnabled: !isPaused)
             return .done
@@ -60,8 +63,8 @@ enum ClusterRoutes {
     }
 }
 
-private struct ClusterView: Encodable {
-    struct Unhealthy: Encodable {
+private struct ClusterView: Codable {
+    struct Unhealthy: Codable {
         let name: String
         let leaderless: Bool
         let inSync: Int64
@@ -69,12 +72,12 @@ private struct ClusterView: Encodable {
         let missing: [String]
     }
 
-    struct Violation: Encodable {
+    struct Violation: Codable {
         let name: String
         let problem: String
     }
 
-    struct RemovedNode: Encodable {
+    struct RemovedNode: Codable {
         let id: String
         let down: Bool
         let replicas: Int64
@@ -135,7 +138,7 @@ private struct ClusterView: Encodable {
     }
 }
 
-private struct NodeView: Encodable {
+private struct NodeView: Codable {
     let id: String
     let name: String
     let brokerId: Int64?
@@ -164,7 +167,7 @@ private struct NodeView: Encodable {
     }
 }
 
-private struct DeletionView: Encodable {
+private struct DeletionView: Codable {
     let identity: String?
     let paused: String?
     let topics: [String: String]
@@ -175,8 +178,8 @@ private struct DeletionView: Encodable {
     }
 }
 
-private struct MovesView: Encodable {
-    struct Move: Encodable {
+private struct MovesView: Codable {
+    struct Move: Codable {
         let name: String
         let source: [String]
         let target: [String]

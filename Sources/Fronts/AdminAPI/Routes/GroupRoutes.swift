@@ -12,7 +12,7 @@ internal import MartletSessions
 /// Consumer groups, their lag and their offsets.
 enum GroupRoutes {
     struct Reset: Codable {
-        enum Target: String, Codable {
+        enum Target: String, Codable, CaseIterable {
             case start, end, offset, time
         }
 
@@ -69,8 +69,8 @@ enum GroupRoutes {
         }
     }
 
-    struct Moved: Encodable {
-        struct Row: Encodable {
+    struct Moved: Codable {
+        struct Row: Codable {
             let partition: Int32
             let before: Int64?
             let offset: Int64
@@ -83,19 +83,19 @@ enum GroupRoutes {
     private typealias Details = (DescribedGroup, [GroupProgress])
 
     static func add(to table: inout RouteTable) {
-        table.add(.get, "groups", query: PageRequest.parameters + ["topic"]) { request, caller in
+        table.addRead("groups", query: PageRequest.parameters + ["topic"]) { request, caller in
             let paging = try PageRequest(request)
             return try await caller.client.withStreams {
-                try .json(await list(paging, topic: request["topic"], $0))
+                try await list(paging, topic: request["topic"], $0)
             }
         }
-        table.add(.get, "groups/{name}") { request, caller in
+        table.addRead("groups/{name}") { request, caller in
             let name = try request.exactName()
             return try await caller.client.withStreams { client in
                 guard let (group, rows) = try await describe(name, client) else {
                     throw APIError(.notFound, "there is no group '\(name)'")
                 }
-                return try .json(GroupView(name, group, await client.groups.addEnds(to: [rows])[0]))
+                return GroupView(name, group, try await client.groups.addEnds(to: [rows])[0])
             }
         }
         table.add(.delete, "groups/{name}", query: Consent.parameters) { request, caller in
@@ -104,7 +104,9 @@ enum GroupRoutes {
             try await caller.client.withStreams { try await $0.groups.delete(name) }
             return .done
         }
-        table.add(.post, "groups/{name}/offsets") { request, caller in
+        table.add(.post, "groups/{name}/offsets", takes: Reset.self, returns: Moved.self) {
+            request,
+            caller in
             let (name, body) = try await (request.exactName(), request.body(Reset.self))
             if body.dryRun != true { try caller.requireAuditRoom() }
             let moved = try await caller.client.withStreams { try await reset(name, body, $0) }
@@ -209,7 +211,7 @@ enum GroupRoutes {
     }
 }
 
-private struct GroupRow: Encodable, Sendable {
+private struct GroupRow: Codable, Sendable {
     let name: String
     let state: String
     let `protocol`: String
@@ -218,15 +220,15 @@ private struct GroupRow: Encodable, Sendable {
     var lag: Int64?
 }
 
-private struct GroupView: Encodable {
-    struct Member: Encodable {
+private struct GroupView: Codable {
+    struct Member: Codable {
         let id: String
         let client: String
         let host: String
         let instance: String?
     }
 
-    struct Partition: Encodable {
+    struct Partition: Codable {
         let topic: String
         let partition: Int32
         let committed: Int64?

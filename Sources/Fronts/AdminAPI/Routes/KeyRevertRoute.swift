@@ -5,7 +5,7 @@ internal import MartletResources
 
 /// Reverts a key or a prefix.
 enum KeyRevertRoute {
-    private struct Body: Codable {
+    struct Body: Codable {
         let key: BytesInput?
         let prefix: BytesInput?
         let toRevision: Int64?
@@ -39,8 +39,8 @@ enum KeyRevertRoute {
         }
     }
 
-    private struct Outcome: Encodable {
-        struct Example: Encodable {
+    struct Outcome: Codable {
+        struct Example: Codable {
             let key: BytesField
             let action: RevertAction
         }

@@ -16,7 +16,8 @@ enum KeyRoutes {
     private struct NewValue: Codable { let value: BytesInput }
 
     static func add(to table: inout RouteTable) {
-        let key = ["key", "encoding"]
+        let (keyPath, key) = ("keyspaces/{name}/key", ["key", "encoding"])
+        let conditional = key + ["if_revision"]
         addPaged(&table, "keys", ["prefix", "delimiter", "encoding"]) { request, keys, from, id in
             var list = try await keys.list(
                 prefix: request.bytes("prefix"),
@@ -27,12 +28,14 @@ enum KeyRoutes {
             list.keyspaceId = id
             return list
         }
-        add(&table, .get, "key", key + ["revision"]) { request, keys in
+        table.addRead(keyPath, query: key + ["revision"]) { request, caller in
+            let keys = try await browser(request, caller)
             let revision = try request.integer("revision", in: 1...APILimits.integerMax) ?? 0
             guard let found = try await keys.read(request.key, at: revision) else { throw missing }
-            return try .json(KeyView(found, isPreview: false))
+            return KeyView(found, isPreview: false)
         }
-        add(&table, .put, "key", key + ["if_revision"]) { request, keys in
+        table.add(.put, keyPath, query: conditional, takes: NewValue.self) { request, caller in
+            let keys = try await browser(request, caller)
             let value = try await request.body(NewValue.self).value.bytes(of: "value")
             if KeyspaceName.isSystem(try request.path()), SystemValueCheck.rejects(value) {
                 throw APIError(.invalidRequest, SystemValueCheck.problem)
@@ -41,11 +44,16 @@ enum KeyRoutes {
                 "revision": await put(request.key, value, if: request.expectation, keys.client)
             ])
         }
-        add(&table, .delete, "key", key + ["if_revision"] + Consent.parameters) { request, keys in
-            try await delete(request, keys.client)
+        table.add(.delete, keyPath, query: conditional + Consent.parameters) { request, caller in
+            try await delete(request, browser(request, caller).client)
         }
-        add(&table, .post, "revert", []) { request, keys in
-            try await KeyRevertRoute.respond(to: request, keys.client.history)
+        table.add(
+            .post,
+            "keyspaces/{name}/revert",
+            takes: KeyRevertRoute.Body.self,
+            returns: KeyRevertRoute.Outcome.self
+        ) {
+            try await KeyRevertRoute.respond(to: $0, browser($0, $1).client.history)
         }
         addPaged(&table, "deleted", ["prefix", "encoding"]) { request, keys, from, _ in
             try await keys.deleted(
@@ -58,25 +66,11 @@ enum KeyRoutes {
             try await keys.history(of: request.key, from: from, limit: request.limit)
         }
         let feed = ["after", "keyspace_id", "prefix", "encoding", "wait_ms"]
-        table.add(.get, "keyspaces/{name}/changes", query: feed) { request, caller in
-            try .json(await changes(request, caller))
-        }
+        table.addRead("keyspaces/{name}/changes", query: feed) { try await changes($0, $1) }
     }
 
     private static let changed = APIError(.conflict, "the key has changed since it was read")
     private static let missing = APIError(.notFound, "there is no such key")
-
-    private static func add(
-        _ table: inout RouteTable,
-        _ method: HTTPRequest.Method,
-        _ path: String,
-        _ query: [String],
-        _ respond: @escaping @Sendable (APIRequest, KeyBrowser) async throws -> Response
-    ) {
-        table.add(method, "keyspaces/{name}/" + path, query: query) { request, caller in
-            try await respond(request, browser(request, caller))
-        }
-    }
 
     /// Adds a list whose cursors are bound to the keyspace.
     private static func addPaged<Page: KeyspacePage>(
@@ -88,13 +82,12 @@ enum KeyRoutes {
             async throws -> Page
     ) {
         let query = query + ["limit", "cursor"]
-        table.add(.get, "keyspaces/{name}/" + path, query: query) { request, caller in
+        table.addRead("keyspaces/{name}/" + path, query: query) { request, caller in
             let keys = try await browser(request, caller)
             let identity = KeyspaceIdentity(name: try request.path(), caller: caller)
-            let page = try await identity.page(at: request["cursor"]) {
+            return try await identity.page(at: request["cursor"]) {
                 try await read(request, keys, $0, $1)
             }
-            return try .json(page)
         }
     }
 

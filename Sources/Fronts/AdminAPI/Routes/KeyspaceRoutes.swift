@@ -13,7 +13,7 @@ enum KeyspaceRoutes {
     /// What a list leaves out unless it is asked for.
     private enum Hidden: String, CaseIterable { case partitions }
 
-    private struct Row: Encodable {
+    private struct Row: Codable {
         let name: String
         let revision: Int64
         let bytes: Int64?
@@ -39,17 +39,15 @@ enum KeyspaceRoutes {
     }
 
     static func add(to table: inout RouteTable) {
-        table.add(.get, "keyspaces", query: PageRequest.parameters + ["include"]) {
-            request,
-            caller in
+        table.addRead("keyspaces", query: PageRequest.parameters + ["include"]) { request, caller in
             let paging = try PageRequest(request)
             let showsPartitions = try request.choice("include") == Hidden.partitions
             let all = try await caller.client.perform(ListKeyspacesRequest())
                 .filter { showsPartitions || $0.record.partition == nil }
             let (keyspaces, page) = paging.select(all, by: \.name)
-            return try .json(page.with(await caller.node.summaries(of: keyspaces).map(Row.init)))
+            return try await page.with(caller.node.summaries(of: keyspaces).map(Row.init))
         }
-        table.add(.post, "keyspaces") { request, caller in
+        table.add(.post, "keyspaces", takes: KeyspaceResource.self) { request, caller in
             let keyspace = try await request.body(KeyspaceResource.self)
             try keyspace.validatePolicy()
             try await caller.client.perform(CreateKeyspace(keyspace.name, policy: keyspace.policy))

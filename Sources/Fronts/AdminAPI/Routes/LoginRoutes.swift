@@ -18,8 +18,8 @@ internal import NIOSSL
 
 /// Connections, revocations and user groups.
 struct LoginRoutes: Sendable {
-    private struct Connections: Encodable {
-        struct Row: Encodable {
+    private struct Connections: Codable {
+        struct Row: Codable {
             let node, user, `protocol`, host: String
             let openedAt: Int64
             let credentials: [String]
@@ -32,7 +32,7 @@ struct LoginRoutes: Sendable {
 
     private struct NewRevocation: Codable { let id, token, certificate: String? }
 
-    private struct RevocationRow: Encodable {
+    private struct RevocationRow: Codable {
         let id: String
         let revokedAt, keptUntil: Int64
 
@@ -45,7 +45,7 @@ struct LoginRoutes: Sendable {
 
     private struct Members: Codable { let members: [String] }
 
-    private struct GroupRow: Encodable {
+    private struct GroupRow: Codable {
         let name: String
         let members: [String]
     }
@@ -55,24 +55,25 @@ struct LoginRoutes: Sendable {
     let authenticator: Authenticator
 
     func add(to table: inout RouteTable) {
-        let paged = PageRequest.parameters + ["tenant"]
+        let selection = ["tenant", "user", "keyspace"]
         let planned = Consent.parameters + ["tenant"]
-        table.add(.get, "connections", query: ["tenant", "user", "keyspace"]) {
-            try .json(await connections($0, $1, closes: false))
+        table.addRead("connections", query: selection) {
+            try await connections($0, $1, closes: false)
         }
-        table.add(.delete, "connections", query: ["tenant", "user", "keyspace"]) {
+        table.add(.delete, "connections", query: selection, returns: Connections.self) {
             try .json(await connections($0, $1, closes: true))
         }
-        table.add(.get, "revocations", query: paged) { request, caller in
-            let all = try await describe("ListRevocations", request, caller).tenant.access
-                .revocations.filter { !$0.isDeletion }
-            let (rows, page) = try PageRequest(request).select(
-                all.map(RevocationRow.init),
-                by: \.id
-            )
-            return try .json(page.with(rows))
+        table.addList("revocations", query: ["tenant"], by: \.id) { request, caller in
+            try await describe("ListRevocations", request, caller).tenant.access.revocations
+                .filter { !$0.isDeletion }.map(RevocationRow.init)
         }
-        table.add(.post, "revocations", query: planned) { request, caller in
+        table.add(
+            .post,
+            "revocations",
+            query: planned,
+            takes: NewRevocation.self,
+            returns: RevocationRow.self
+        ) { request, caller in
             let tenant = try await describe("RevokeCredential", request, caller).tenant
             let body = try await request.body(NewRevocation.self, bytesMax: Self.credentialBytesMax)
             let id = try await credential(body, in: tenant, caller.refreshed().metadata)
@@ -84,39 +85,27 @@ struct LoginRoutes: Sendable {
             try await caller.client.perform(RevokeCredential(revocation, tenant: tenant.name))
             return try .json(RevocationRow(revocation))
         }
-        table.add(.get, "user-groups", query: paged) { request, caller in
-            let all = try await describe("ListUserGroups", request, caller).tenant.access.groups
-            let (groups, page) = try PageRequest(request).select(all, by: \.name.text)
-            return try .json(
-                page.with(
-                    groups.map { GroupRow(name: $0.name.text, members: $0.members.map(\.text)) }
-                )
-            )
+        table.addList("user-groups", query: ["tenant"], by: \.name) { request, caller in
+            try await describe("ListUserGroups", request, caller).tenant.access.groups
+                .map { GroupRow(name: $0.name.text, members: $0.members.map(\.text)) }
         }
-        table.add(.put, "user-groups/{name}", query: planned) { request, caller in
+        table.add(.put, "user-groups/{name}", query: planned, takes: Members.self) {
+            request,
+            caller in
             let (name, members) = try await (request.path(), request.body(Members.self).members)
-            let change = SetUserGroup(name, members: members, tenant: try tenant(of: request))
+            let change = SetUserGroup(name, members: members, tenant: try request.tenant)
             let consent = try Consent(request)
             try await caller.client.perform(DryRun(change))
             let groups = try await describe(change.action, request, caller).tenant.access.groups
             let old = groups.first { $0.name.text == name }?.members.map(\.text) ?? []
             var plan = LossPlan(settingGroup: name, from: old, to: members)
-            let listed = try await caller.client.perform(
-                ListACLsRequest(tenant: tenant(of: request))
-            )
+            let listed = try await caller.client.perform(ListACLsRequest(tenant: request.tenant))
             plan.addDenials(ofGroup: name, among: listed.acls.map(ACLRule.init))
             return try await consent.perform(plan) {
                 try await caller.client.perform(change)
                 return .done
             }
         }
-    }
-
-    private func tenant(of request: APIRequest) throws -> String {
-        guard request["tenant"] != "" else {
-            throw APIError(.invalidRequest, "tenant must not be empty")
-        }
-        return request["tenant"] ?? ""
     }
 
     private func describe(
@@ -127,7 +116,7 @@ struct LoginRoutes: Sendable {
         // The names of a keyspace's own users have neither rules nor a tenant's prefix.
         let user = request["keyspace"] == nil ? request["user"] : nil
         let found = try await caller.client.perform(
-            DescribeAccess(for: action, tenant: tenant(of: request), user: user)
+            DescribeAccess(for: action, tenant: request.tenant, user: user)
         )
         guard request["user"] != "" else {
             throw APIError(.invalidRequest, "user must not be empty")

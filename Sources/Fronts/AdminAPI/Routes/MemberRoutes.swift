@@ -15,7 +15,7 @@ enum MemberRoutes {
     private struct NewNode: Codable { let peerUrl: String }
     private struct Finalization: Codable { let dryRun: Bool? }
 
-    private struct Finalized: Encodable {
+    private struct Finalized: Codable {
         let level: Int64
         let plan: LossPlan?
     }
@@ -27,18 +27,17 @@ enum MemberRoutes {
     }
 
     static func add(to table: inout RouteTable) {
-        table.add(.get, "nodes") { _, caller in
-            let answers = try await caller.client.cluster().reports([.host])
-            return try .json(["items": answers.map(NodeUsage.init)])
+        table.addRead("nodes") { _, caller in
+            Page(items: try await caller.client.cluster().reports([.host]).map(NodeUsage.init))
         }
-        table.add(.post, "nodes") { request, caller in
+        table.add(.post, "nodes", takes: NewNode.self) { request, caller in
             let url = try await request.body(NewNode.self).peerUrl
             let response = try await caller.client.cluster().call(
                 MemberAddRequest(peerURLs: [url], isLearner: true)
             )
             return try .json(["id": response.member?.id.hex ?? ""], status: .created)
         }
-        table.add(.patch, "nodes/{id}") { request, caller in
+        table.add(.patch, "nodes/{id}", takes: Update.self) { request, caller in
             let (id, body) = try await (nodeID(in: request), request.body(Update.self))
             try await update(id, body, caller.client.cluster())
             return .done
@@ -47,10 +46,12 @@ enum MemberRoutes {
             let (id, consent) = try (nodeID(in: request), Consent(request))
             return try await remove(id, consent, caller.client.cluster())
         }
-        table.add(.get, "upgrade") { _, caller in
-            try .json(UpgradeView(await caller.client.perform(DescribeUpgradeRequest())))
+        table.addRead("upgrade") { _, caller in
+            UpgradeView(try await caller.client.perform(DescribeUpgradeRequest()))
         }
-        table.add(.post, "upgrade") { request, caller in
+        table.add(.post, "upgrade", takes: Finalization.self, returns: Finalized.self) {
+            request,
+            caller in
             let isDryRun = try await request.body(Finalization.self).dryRun == true
             let level = try await caller.client.cluster().finalizeUpgrade(isDryRun: isDryRun)
             guard isDryRun else { return try .json(Finalized(level: level, plan: nil)) }
@@ -116,8 +117,8 @@ enum MemberRoutes {
     }
 }
 
-private struct UpgradeView: Encodable {
-    struct Node: Encodable {
+private struct UpgradeView: Codable {
+    struct Node: Codable {
         let id: String
         let down: Bool
         let level: Int64?

@@ -35,7 +35,7 @@ enum MessageRoutes {
         let sequence: Int16?
     }
 
-    private struct MessagePage: Encodable {
+    private struct MessagePage: Codable {
         var items: [MessageView]
         let scanned: Int
         let nextCursor: String?
@@ -49,7 +49,7 @@ enum MessageRoutes {
             "order", "partition", "offset", "time_ms", "filter", "wait_ms", "limit", "cursor",
             "decode",
         ]
-        table.add(.get, "topics/{name}/messages", query: query) { request, caller in
+        table.addRead("topics/{name}/messages", query: query) { request, caller in
             let registry = try request.choice("decode") == Decoding.schema ? schemas : nil
             var page = try await caller.client.withStreams { client in
                 guard registry != nil, request["filter"] != nil else {
@@ -64,9 +64,9 @@ enum MessageRoutes {
                 var decoder = MessageDecoder(registry, for: caller, limit: Limits.previewBytes)
                 for index in page.items.indices { await page.items[index].decode(with: &decoder) }
             }
-            return try .json(page)
+            return page
         }
-        table.add(.post, "topics/{name}/messages") { request, caller in
+        table.add(.post, "topics/{name}/messages", takes: NewMessage.self) { request, caller in
             let (topic, message) = try await (request.topic, request.body(NewMessage.self))
             let series = try message.producer.map { try ProducerToken.series(in: $0, for: caller) }
             return try await caller.client.withStreams {
@@ -80,8 +80,7 @@ enum MessageRoutes {
             }
             return try .json(["producer": ProducerToken.text(of: series)], status: .created)
         }
-        table.add(.get, "topics/{name}/partitions/{partition}/messages/{offset}", query: ["decode"])
-        {
+        table.addRead("topics/{name}/partitions/{partition}/messages/{offset}", query: ["decode"]) {
             request,
             caller in
             let registry = try request.choice("decode") == Decoding.schema ? schemas : nil
@@ -92,7 +91,7 @@ enum MessageRoutes {
                 var decoder = MessageDecoder(registry, for: caller, limit: APILimits.bodyBytesMax)
                 await message.decode(with: &decoder)
             }
-            return try .json(message)
+            return message
         }
     }
 
@@ -221,12 +220,12 @@ enum MessageRoutes {
     }
 }
 
-private struct MessageView: Encodable {
+private struct MessageView: Codable {
     enum CodingKeys: CodingKey {
         case partition, offset, timeMs, key, value, headers, decodedKey, decodedValue
     }
 
-    struct Header: Encodable {
+    struct Header: Codable {
         let name: String
 
         /// Present only if the name is not UTF-8.
@@ -244,7 +243,7 @@ private struct MessageView: Encodable {
     private var decodedValue: DecodedMessageField?
 
     /// The whole key and value, if they are to be decoded.
-    let framed: (key: ByteSlice?, value: ByteSlice?)
+    private(set) var framed: (key: ByteSlice?, value: ByteSlice?) = (nil, nil)
     var match = RecordFilter.Match.found
 
     init(_ record: Record, in partition: Int32, isPreview: Bool, decodes: Bool) {

@@ -21,7 +21,7 @@ enum QueueRoutes {
         let settings: [Change]
     }
 
-    private struct SettingView: Encodable {
+    private struct SettingView: Codable {
         let name: String
         let value: String?
         let isDefault: Bool
@@ -29,16 +29,16 @@ enum QueueRoutes {
     }
 
     static func add(to table: inout RouteTable) {
-        table.add(.get, "queues", query: PageRequest.parameters) { request, caller in
+        table.addRead("queues", query: PageRequest.parameters) { request, caller in
             let paging = try PageRequest(request)
             return try await caller.client.withStreams {
-                try .json(await list(paging, ShareGroupAdmin($0)))
+                try await list(paging, ShareGroupAdmin($0))
             }
         }
-        table.add(.get, "queues/{name}") { request, caller in
+        table.addRead("queues/{name}") { request, caller in
             let name = try request.exactName()
             return try await caller.client.withStreams {
-                try .json(QueueView(name, await ShareGroupAdmin($0).describe(name)))
+                QueueView(name, try await ShareGroupAdmin($0).describe(name))
             }
         }
         table.add(.delete, "queues/{name}", query: Consent.parameters) { request, caller in
@@ -54,7 +54,12 @@ enum QueueRoutes {
             try await caller.client.withStreams { try await ShareGroupAdmin($0).delete(name) }
             return .done
         }
-        table.add(.post, "queues/{name}/offsets") { request, caller in
+        table.add(
+            .post,
+            "queues/{name}/offsets",
+            takes: GroupRoutes.Reset.self,
+            returns: GroupRoutes.Moved.self
+        ) { request, caller in
             let (name, body) = try await (request.exactName(), request.body(GroupRoutes.Reset.self))
             let moved = try await caller.client.withStreams { try await reset(name, body, $0) }
             return try .json(moved)
@@ -63,7 +68,7 @@ enum QueueRoutes {
     }
 
     private static func addSettings(to table: inout RouteTable) {
-        table.add(.get, "queues/{name}/settings") { request, caller in
+        table.addRead("queues/{name}/settings") { request, caller in
             let settings = try await caller.client.withStreams {
                 try await ShareGroupAdmin($0).settings(of: request.exactName())
             }
@@ -75,9 +80,9 @@ enum QueueRoutes {
                     description: $0.documentation
                 )
             }
-            return try .json(Page(items: views))
+            return Page(items: views)
         }
-        table.add(.patch, "queues/{name}/settings") { request, caller in
+        table.add(.patch, "queues/{name}/settings", takes: SettingChanges.self) { request, caller in
             let body = try await request.body(SettingChanges.self, bytesMax: settingsBytesMax)
             let changes = Dictionary(body.settings.map { ($0.name, $0.value) }) { $1 }
             try await caller.client.withStreams {
@@ -122,7 +127,7 @@ enum QueueRoutes {
     }
 }
 
-private struct QueueRow: Encodable, Sendable {
+private struct QueueRow: Codable, Sendable {
     let name: String
     let state: String
     var members: Int?
@@ -130,15 +135,15 @@ private struct QueueRow: Encodable, Sendable {
     var lag: Int64?
 }
 
-private struct QueueView: Encodable {
-    struct Member: Encodable {
+private struct QueueView: Codable {
+    struct Member: Codable {
         let id: String
         let client: String
         let host: String
         let partitions: Int
     }
 
-    struct Partition: Encodable {
+    struct Partition: Codable {
         let topic: String
         let partition: Int32
         let startOffset: Int64?

@@ -32,7 +32,7 @@ struct SessionRoutes: Sendable {
         }
     }
 
-    private struct Session: Encodable {
+    private struct Session: Codable {
         var state: String
         var message: String?
         var loginMethods: [String] = []
@@ -48,8 +48,10 @@ struct SessionRoutes: Sendable {
     let options: AdminService.Options
 
     func add(to table: inout RouteTable) {
-        table.addOpen(.get, "session") { try .json(await describe($0)) }
-        table.addOpen(.post, "session") { try await logIn($0) }
+        table.addOpen(.get, "session", returns: Session.self) { try .json(await describe($0)) }
+        table.addOpen(.post, "session", takes: Login.self, returns: Session.self) {
+            try await logIn($0)
+        }
         table.addOpen(.delete, "session") { try await logOut($0) }
         LoginRoutes(authenticator: authenticator).add(to: &table)
     }

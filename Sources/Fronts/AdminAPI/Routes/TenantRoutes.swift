@@ -17,55 +17,37 @@ enum TenantRoutes {
     }
 
     static func add(to table: inout RouteTable) {
-        table.add(.get, "tenants", query: PageRequest.parameters) { request, caller in
-            let paging = try PageRequest(request)
-            let (tenants, page) = paging.select(
-                try await caller.client.perform(ListTenantsRequest()),
-                by: \.name
-            )
-            return try .json(page.with(tenants.map(TenantDetails.init)))
+        table.addList("tenants", by: \.name) { _, caller in
+            try await caller.client.perform(ListTenantsRequest()).map(TenantDetails.init)
         }
-        table.add(.post, "tenants") { request, caller in
-            let tenant = try await request.body(NewTenant.self)
-            try await caller.client.perform(
-                CreateTenantRequest(
-                    name: tenant.name,
-                    admins: tenant.admins ?? [],
-                    regions: tenant.regions ?? [],
-                    quotas: tenant.quotas?.limits ?? []
-                )
+        table.add(.post, "tenants", takes: NewTenant.self) { request, caller in
+            let body = try await request.body(NewTenant.self)
+            var tenant = TenantResource()
+            (tenant.admins, tenant.regions, tenant.quotas) = (
+                body.admins, body.regions, body.quotas
             )
-            return try .created(tenant.name)
+            try await caller.client.create(tenant, named: body.name)
+            return try .created(body.name)
         }
-        table.add(.get, "tenants/{name}") { request, caller in
-            try .json(
-                TenantDetails(
-                    await caller.client.perform(DescribeTenantRequest(name: request.path()))
-                )
+        table.addRead("tenants/{name}") { request, caller in
+            TenantDetails(
+                try await caller.client.perform(DescribeTenantRequest(name: request.path()))
             )
         }
-        addChanges(to: &table)
-    }
-
-    private static func addChanges(to table: inout RouteTable) {
-        table.add(.patch, "tenants/{name}", query: Consent.parameters) { request, caller in
+        table.add(
+            .patch,
+            "tenants/{name}",
+            query: Consent.parameters,
+            takes: TenantUpdate.self,
+            returns: TenantDetails.self
+        ) { request, caller in
             let (name, body) = try await (request.path(), request.body(TenantUpdate.self))
-            if try Consent(request).isDryRun {
-                let change = UpdateTenantRequest(name, admins: body.admins, regions: body.regions)
-                let suspends = body.suspended == true
-                try await caller.client.perform(DryRun(change))
-                if suspends {
-                    let suspension = SuspendTenantRequest(name: name, isSuspended: true)
-                    try await caller.client.perform(DryRun(suspension))
-                }
-                let tenant = try await caller.client.perform(DescribeTenantRequest(name: name))
-                return try .plan(
-                    LossPlan(updating: tenant, admins: body.admins, suspends: suspends)
-                )
-            }
-            return try .json(
-                TenantDetails(await update(name, body, caller.client))
-            )
+            let isDryRun = try Consent(request).isDryRun
+            try await caller.client.update(body, named: name, isDryRun: isDryRun)
+            let tenant = try await caller.client.perform(DescribeTenantRequest(name: name))
+            guard isDryRun else { return try .json(TenantDetails(tenant)) }
+            let suspends = body.suspended == true
+            return try .plan(LossPlan(updating: tenant, admins: body.admins, suspends: suspends))
         }
         table.add(.delete, "tenants/{name}", query: Consent.parameters) { request, caller in
             let deletion = DeleteTenantRequest(name: try request.path())
@@ -78,7 +60,9 @@ enum TenantRoutes {
             try await caller.client.perform(deletion)
             return .done
         }
-        table.add(.patch, "tenants/{name}/quotas", query: ["user"]) { request, caller in
+        table.add(.patch, "tenants/{name}/quotas", query: ["user"], returns: TenantDetails.self) {
+            request,
+            caller in
             let changes = try await request.body([String: UInt64?].self)
             // An empty user would select the whole tenant.
             guard request["user"] != "" else {
@@ -91,19 +75,5 @@ enum TenantRoutes {
             )
             return try .json(TenantDetails(tenant))
         }
-    }
-
-    private static func update(
-        _ name: String,
-        _ update: TenantUpdate,
-        _ client: NodeClient
-    ) async throws -> TenantSummary {
-        if update.admins != nil || update.regions != nil {
-            try await client.updateTenant(name, admins: update.admins, regions: update.regions)
-        }
-        guard let isSuspended = update.suspended else {
-            return try await client.perform(DescribeTenantRequest(name: name))
-        }
-        return try await client.perform(SuspendTenantRequest(name: name, isSuspended: isSuspended))
     }
 }

@@ -18,32 +18,38 @@ enum TopicRoutes {
         let accept: [String]?
     }
 
-    private struct Preview: Encodable {
+    private struct Preview: Codable {
         let losses: [String]
         let plan: LossPlan
     }
 
     static func add(to table: inout RouteTable) {
-        table.add(.get, "topics", query: PageRequest.parameters + ["tenant"]) { request, caller in
+        table.addRead("topics", query: PageRequest.parameters + ["tenant"]) { request, caller in
             let paging = try PageRequest(request)
             let client = try await caller.client(forTopicsOf: request["tenant"])
             let all = try await client.perform(ListTopics(.local)).map(\.name)
             let (names, page) = paging.select(all) { $0 }
-            return try await client.withStreams { try .json(page.with(await rows(of: names, $0))) }
+            return try await client.withStreams { page.with(try await rows(of: names, $0)) }
         }
-        table.add(.post, "topics", query: ["tenant"]) { request, caller in
+        table.add(.post, "topics", query: ["tenant"], takes: TopicResource.self) {
+            request,
+            caller in
             let topic = try await request.body(TopicResource.self)
             try topic.validate()
             try await caller.client(forTopicsOf: request["tenant"]).create(topic)
             return try .created(topic.name)
         }
-        table.add(.get, "topics/{name}", query: ["tenant"]) { request, caller in
+        table.addRead("topics/{name}", query: ["tenant"]) { request, caller in
             let client = try await caller.client(forTopicsOf: request["tenant"])
-            return try await client.withStreams {
-                try .json(await TopicView(request.topic, $0, client))
-            }
+            return try await client.withStreams { try await TopicView(request.topic, $0, client) }
         }
-        table.add(.patch, "topics/{name}", query: ["tenant"]) { request, caller in
+        table.add(
+            .patch,
+            "topics/{name}",
+            query: ["tenant"],
+            takes: Update.self,
+            returns: Preview.self
+        ) { request, caller in
             let (name, update) = try await (request.topic, request.body(Update.self))
             let client = try await caller.client(forTopicsOf: request["tenant"])
             // Both changes are checked first, so that an invalid one leaves the topic as it was.
@@ -105,7 +111,7 @@ extension APIRequest {
     }
 }
 
-private struct TopicRow: Encodable {
+private struct TopicRow: Codable {
     let name: String
     let `internal`: Bool
     let partitions: Int
@@ -139,8 +145,8 @@ private struct TopicRow: Encodable {
     }
 }
 
-private struct TopicView: Encodable {
-    struct Partition: Encodable {
+private struct TopicView: Codable {
+    struct Partition: Codable {
         let partition: Int32
         let leader: Int32?
         let replicas: [Int32]
@@ -151,7 +157,7 @@ private struct TopicView: Encodable {
         let diskBytes: Int64?
     }
 
-    struct Setting: Encodable {
+    struct Setting: Codable {
         let name: String
         let value: String?
         let origin: String

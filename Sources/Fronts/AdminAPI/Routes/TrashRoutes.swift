@@ -11,7 +11,7 @@ internal import MartletResources
 
 /// Listing, restoring and purging deleted topics, keyspaces and tenants.
 enum TrashRoutes {
-    private struct Row: Encodable {
+    private struct Row: Codable {
         let id: UInt64
         let kind: String
         let name: String
@@ -38,21 +38,23 @@ enum TrashRoutes {
         let accept: [String]?
     }
 
-    private struct Restored: Encodable {
+    private struct Restored: Codable {
         let name: String
         let renamedExisting: String?
         let plan: LossPlan
     }
 
     static func add(to table: inout RouteTable) {
-        table.add(.get, "trash", query: PageRequest.parameters) { request, caller in
+        table.addRead("trash", query: PageRequest.parameters) { request, caller in
             let paging = try PageRequest(request)
             let all = try await caller.client.perform(ListTrashRequest()).items
             let (items, page) = paging.select(all, by: \.label)
             let names = await caller.prefixNames(for: items.map(\.title))
-            return try .json(page.with(items.map { Row($0, names) }))
+            return page.with(items.map { Row($0, names) })
         }
-        table.add(.post, "trash/{id}/restore") { request, caller in
+        table.add(.post, "trash/{id}/restore", takes: Restore.self, returns: Restored.self) {
+            request,
+            caller in
             try .json(await restore(id(in: request), request.body(Restore.self), caller.client))
         }
         table.add(.delete, "trash/{id}", query: Consent.parameters) { request, caller in

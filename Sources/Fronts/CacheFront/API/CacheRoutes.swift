@@ -15,8 +15,8 @@ internal import MartletSessions
 
 /// The cache's routes under `/api/v1/cache`, for the CLI and the console.
 public struct CacheRoutes: APIRoutes {
-    private struct Status: Encodable {
-        struct Node: Encodable {
+    private struct Status: Codable {
+        struct Node: Codable {
             let name: String
             var partitions = 0
             var keys: Int64 = 0
@@ -27,8 +27,8 @@ public struct CacheRoutes: APIRoutes {
         let keys: Int64
     }
 
-    private struct Key: Encodable {
-        struct Field: Encodable {
+    private struct Key: Codable {
+        struct Field: Codable {
             let name: BytesField
             let value: BytesField
         }
@@ -58,14 +58,16 @@ public struct CacheRoutes: APIRoutes {
     }
 
     public func add(to table: inout RouteTable) {
-        table.add(.get, "cache") { _, caller in try .json(await status(for: caller)) }
-        table.add(.get, "cache/keys", query: ["match", "limit", "cursor"]) { request, caller in
-            try .json(await page(request, for: caller))
+        table.addRead("cache") { _, caller in try await status(for: caller) }
+        table.addRead("cache/keys", query: ["match", "limit", "cursor"]) { request, caller in
+            try await page(request, for: caller)
         }
-        table.add(.get, "cache/key", query: Self.keyParameters) { request, caller in
-            try .json(await read(Self.key(in: request), for: caller))
+        table.addRead("cache/key", query: Self.keyParameters) { request, caller in
+            try await read(Self.key(in: request), for: caller)
         }
-        table.add(.put, "cache/key", query: Self.keyParameters) { request, caller in
+        table.add(.put, "cache/key", query: Self.keyParameters, takes: NewValue.self) {
+            request,
+            caller in
             let body = try await request.body(NewValue.self)
             var arguments = [try Self.key(in: request), try body.value.bytes(of: "value")]
             if let ttl = body.ttlMs { arguments += ["px", ByteSlice(String(ttl))] }

@@ -14,10 +14,16 @@ struct PrefixRoutes: Sendable {
 
     func add(to table: inout RouteTable) {
         let query = ["prefix", "tenant"] + Consent.parameters
-        table.add(.get, "cache/prefixes", query: ["tenant"]) { request, caller in
-            try .json(await list(StoredRules(of: request["tenant"], for: caller, node, cache)))
+        table.addRead("cache/prefixes", query: ["tenant"]) { request, caller in
+            try await list(StoredRules(of: request["tenant"], for: caller, node, cache))
         }
-        table.add(.put, "cache/prefix", query: query) { request, caller in
+        table.add(
+            .put,
+            "cache/prefix",
+            query: query,
+            takes: CachePrefixResource.self,
+            returns: CachePrefixStatus.self
+        ) { request, caller in
             var wanted = try await request.body(CachePrefixResource.self)
             let stored = try await administer(request["tenant"], for: caller)
             guard wanted.prefix == nil else {
@@ -38,7 +44,12 @@ struct PrefixRoutes: Sendable {
             )
             return try await respond(to: request, with: change, in: stored)
         }
-        table.add(.put, "cache/prefix/restore", query: query + ["id", "partitions"]) {
+        table.add(
+            .put,
+            "cache/prefix/restore",
+            query: query + ["id", "partitions"],
+            returns: CachePrefixStatus.self
+        ) {
             request,
             caller in
             let stored = try await administer(request["tenant"], for: caller)

@@ -3,11 +3,10 @@
 
 #include <stddef.h>
 
-/* A file that is embedded in the binary. */
+/* A text file in UTF-8 that is embedded in the binary; both strings end with NUL. */
 typedef struct {
     const char *path;
-    const unsigned char *bytes;
-    size_t count;
+    const unsigned char *text;
 } martlet_asset;
 
 /* The embedded file with this index; its path is null past the last one. */

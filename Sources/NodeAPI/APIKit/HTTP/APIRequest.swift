@@ -129,6 +129,17 @@ public struct APIRequest: Sendable {
         return TextSearch(query[name] ?? "")
     }
 
+    /// The tenant that the query names, or empty for the caller's own.
+    public var tenant: String {
+        get throws(APIError) {
+            // An unset shell variable must not select the caller's own.
+            guard query["tenant"] != "" else {
+                throw APIError(.invalidRequest, "tenant must not be empty")
+            }
+            return query["tenant"] ?? ""
+        }
+    }
+
     /// The most items to return.
     public var limit: Int {
         get throws(APIError) {

@@ -13,7 +13,7 @@ public enum BytesEncoding: String, Sendable, Codable, CaseIterable {
 }
 
 /// A key or value in a response: text if it is valid UTF-8, and otherwise base64.
-public struct BytesField: Sendable, Encodable, Equatable {
+public struct BytesField: Sendable, Codable, Equatable {
     public let data: String
     public let encoding: BytesEncoding
     public let size: Int

@@ -44,12 +44,9 @@ public enum JSON {
     /// Names the field without quoting its value, which may be a password.
     private static func problem(_ error: any Error) -> String {
         func name(_ path: [any CodingKey]) -> String {
-            let parts = path.map { key in
-                key.intValue.map { "\($0)" }
-                    ?? key.stringValue.map { $0.isUppercase ? "_" + $0.lowercased() : "\($0)" }
-                    .joined()
-            }
-            return parts.joined(separator: ".")
+            path.map { key in key.intValue.map { "\($0)" } ?? key.snakeCaseName }.joined(
+                separator: "."
+            )
         }
         switch error as? DecodingError {
         case .keyNotFound(let key, let context):
@@ -75,6 +72,13 @@ public enum JSON {
         case is [Any].Type: "a list"
         default: "an object: see /api/v1/openapi.json"
         }
+    }
+}
+
+extension CodingKey {
+    /// The field's name in the API.
+    public var snakeCaseName: String {
+        stringValue.map { $0.isUppercase ? "_" + $0.lowercased() : "\($0)" }.joined()
     }
 }
 

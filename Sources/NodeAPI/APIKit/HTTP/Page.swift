@@ -77,4 +77,5 @@ extension APIRequest {
     }
 }
 
+extension Page: Decodable where Item: Decodable {}
 extension Page: Sendable where Item: Sendable {}

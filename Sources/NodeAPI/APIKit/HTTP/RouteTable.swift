@@ -14,6 +14,9 @@ public struct RouteTable: Sendable {
     public typealias Handler = @Sendable (APIRequest, Caller) async throws -> Response
     public typealias ErrorFormat = @Sendable (any Error) -> Response
 
+    /// The type of a JSON body, from which the OpenAPI document gets its schema.
+    public typealias BodyType = any (Decodable & SendableMetatype).Type
+
     /// The kind of client that a route serves; each has its own limit on requests in progress.
     public enum Audience: Sendable {
         /// People and their tools.
@@ -40,6 +43,8 @@ public struct RouteTable: Sendable {
         ///
         /// Our routes reject them, because a misspelt `tenant` or `if_revision` would change the wrong thing.
         public let query: [String]?
+        public var requestType: BodyType?
+        public var responseType: BodyType?
         var isLookup = false
         let respond: @Sendable (APIRequest) async throws -> Response
     }
@@ -80,18 +85,46 @@ public struct RouteTable: Sendable {
         _ method: Method,
         _ path: String,
         query: [String] = [],
+        takes requestType: BodyType? = nil,
+        returns responseType: BodyType? = nil,
         for audience: Audience = .operators,
         checksETags: Bool = false,
         _ respond: @escaping Handler
     ) {
         let allowsConditions = checksETags || ![.put, .patch, .delete].contains(method)
-        let route = admitting(method, path, query: query, audience) { request, caller in
+        var route = admitting(method, path, query: query, audience) { request, caller in
             let headers = request.headers
             guard allowsConditions || headers[.ifMatch] == nil && headers[.ifNoneMatch] == nil
             else { throw Self.unsupportedCondition }
             return try await respond(request, caller)
         }
+        (route.requestType, route.responseType) = (requestType, responseType)
         routes[path, default: [:]][method] = route
+    }
+
+    /// Adds a `GET` route that responds with a value in JSON.
+    public mutating func addRead<Value: Codable & SendableMetatype>(
+        _ path: String,
+        query: [String] = [],
+        _ read: @escaping @Sendable (APIRequest, Caller) async throws -> Value
+    ) {
+        add(.get, path, query: query, returns: Value.self) { try .json(await read($0, $1)) }
+    }
+
+    /// Adds a `GET` route that responds with one page of all the items, sorted and searched by name.
+    public mutating func addList<Item: Codable & SendableMetatype>(
+        _ path: String,
+        query: [String] = [],
+        by name: @escaping @Sendable (Item) -> String,
+        _ all: @escaping @Sendable (APIRequest, Caller) async throws -> [Item]
+    ) {
+        addRead(path, query: PageRequest.parameters + query) { request, caller in
+            let (items, page) = try await PageRequest(request).select(
+                all(request, caller),
+                by: name
+            )
+            return page.with(items)
+        }
     }
 
     /// Adds a route of a third party's API at the root of the port, for callers that have been admitted.
@@ -128,9 +161,12 @@ public struct RouteTable: Sendable {
     public mutating func addOpen(
         _ method: Method,
         _ path: String,
+        takes: BodyType? = nil,
+        returns: BodyType? = nil,
         _ respond: @escaping @Sendable (APIRequest) async throws -> Response
     ) {
-        routes[path, default: [:]][method] = Route(query: [], respond: respond)
+        let route = Route(query: [], requestType: takes, responseType: returns, respond: respond)
+        routes[path, default: [:]][method] = route
     }
 
     /// Every route, as `GET /api/v1/topics/{name}`.

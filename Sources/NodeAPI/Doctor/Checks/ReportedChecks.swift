@@ -78,7 +78,7 @@ extension Condition {
 }
 
 /// The results of some checks, and the worst of their statuses.
-public struct HealthSummary: Encodable, Sendable {
+public struct HealthSummary: Codable, Sendable {
     public let status: CheckResult.Status
     public var checks: [CheckResult]
 

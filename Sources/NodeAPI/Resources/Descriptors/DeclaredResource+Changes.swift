@@ -1,28 +1,35 @@
 internal import MartletController
-internal import MartletJSON
+public import MartletJSON
 
 extension DeclaredResource {
     /// The fields that are set and differ from those of `current`, which is nil for a new resource.
     func changes(since current: Self?) -> [Change.Field] {
-        Self.mutableFields.flatMap { field -> [Change.Field] in
-            guard let new = self[field] else { return [] }
-            let name = field.kebabCaseName
-            var old = current?[field]
-            switch field.kind {
-            case .stringList, .stringSet:
-                let strings = { (list: JSONValue?) in list?.elements?.compactMap(\.string) }
-                return Change.Field.list(name, strings(old), strings(new))
-            case .stringMap:
-                let strings = { (map: JSONValue?) in map?.fields.compactMapValues(\.string) }
-                return Change.Field.entries(strings(old), strings(new))
-            // The cluster stores an empty text and a flag that is off as no value.
-            case .string: if current != nil { old = old ?? .string("") }
-            case .bool: if current != nil { old = old ?? .bool(false) }
-            case .choice, .integer: break
-            }
-            return new == old
-                ? [] : [Change.Field(name: name, from: old?.scalarText, to: new.scalarText)]
+        Self.mutableFields.flatMap { changes(of: $0, since: current) }
+    }
+
+    /// The values of those fields, by their names.
+    public func changedValues(since current: Self) -> [String: JSONValue] {
+        Self.mutableFields.filter { !changes(of: $0, since: current).isEmpty }
+            .reduce(into: [:]) { $0[$1.name] = self[$1] }
+    }
+
+    private func changes(of field: ResourceField, since current: Self?) -> [Change.Field] {
+        guard let new = self[field] else { return [] }
+        let name = field.kebabCaseName
+        var old = current?[field]
+        switch field.kind {
+        case .stringList, .stringSet:
+            let strings = { (list: JSONValue?) in list?.elements?.compactMap(\.string) }
+            return Change.Field.list(name, strings(old), strings(new))
+        case .stringMap:
+            let strings = { (map: JSONValue?) in map?.fields.compactMapValues(\.string) }
+            return Change.Field.entries(strings(old), strings(new))
+        // The cluster stores an empty text and a flag that is off as no value.
+        case .string, .bool: if current != nil { old = old ?? field.emptyValue }
+        case .choice, .integer: break
         }
+        return new == old
+            ? [] : [Change.Field(name: name, from: old?.scalarText, to: new.scalarText)]
     }
 }
 

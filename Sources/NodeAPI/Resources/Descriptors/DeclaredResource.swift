@@ -4,19 +4,37 @@ public import MartletJSON
 ///
 /// docs/design/administration.md lists those tools.
 public protocol DeclaredResource: Codable, Sendable {
-    /// One for each stored property, in the order of manifests and plans.
+    /// One for each stored property that is not a resource itself, in the order of manifests and plans.
     static var fields: [ResourceField] { get }
 
     /// Checks what can be checked without a cluster.
     func validate() throws(ManifestError)
+
+    /// What is at risk when a resource gets these fields, as far as that is known without a cluster.
+    func plan(since current: Self?) -> LossPlan
 }
 
 extension DeclaredResource {
+    public func plan(since current: Self?) -> LossPlan { LossPlan("update") }
+
     public static var mutableFields: [ResourceField] { fields.filter { !$0.isIdentity } }
 
     /// Takes the fields by their names, and throws a `DecodingError` if one has another type.
     public init(values: [String: JSONValue]) throws {
         self = try BoundedDecoder(keys: .snakeCase).decode(Self.self, from: .fields(values))
+    }
+
+    /// Takes values that have the kinds of their fields.
+    public init(checked values: [String: JSONValue]) {
+        guard let resource = try? Self(values: values) else {
+            preconditionFailure("a field's kind allows a value that its property cannot hold")
+        }
+        self = resource
+    }
+
+    /// The fields that are set, by their names.
+    public var values: [String: JSONValue] {
+        Self.fields.reduce(into: [:]) { $0[$1.name] = self[$1] }
     }
 
     /// Nil if the field is not set.

@@ -25,6 +25,29 @@ public struct ResourceField: Sendable {
         case computed
     }
 
+    /// The field's option on the command line; by default it has the field's name and summary.
+    public struct Flag: Sendable {
+        public enum Syntax: Sendable {
+            /// A list has commas, and a Boolean is only ever turned on.
+            case plain
+
+            /// Also `--no-NAME`.
+            case negatable
+
+            /// Such as `30s`, for milliseconds.
+            case duration
+            case repeatedNames, repeatedUsers
+        }
+
+        public var name: String?
+        public var help: String?
+        public var valueName: String?
+        public var syntax = Syntax.plain
+
+        /// Whether `--unset` takes it.
+        public var isClearable = false
+    }
+
     /// In snake case, as the admin API and Terraform spell it.
     public let name: String
     public let kind: Kind
@@ -45,6 +68,7 @@ public struct ResourceField: Sendable {
 
     /// The risk of omitting it while it has a value, which then restricts nothing.
     public let risk: String?
+    public let flag: Flag
 
     public init(
         _ name: String,
@@ -55,7 +79,8 @@ public struct ResourceField: Sendable {
         isIdentity: Bool = false,
         isSensitive: Bool = false,
         isWriteOnly: Bool = false,
-        risk: String? = nil
+        risk: String? = nil,
+        flag: Flag? = nil
     ) {
         self.name = name
         self.kind = kind
@@ -66,16 +91,30 @@ public struct ResourceField: Sendable {
         self.isSensitive = isSensitive
         self.isWriteOnly = isWriteOnly
         self.risk = risk
+        self.flag = flag ?? Flag()
     }
 
     /// The name in manifests and plans.
     public var kebabCaseName: String { name.split(separator: "_").joined(separator: "-") }
+
+    public var flagName: String { flag.name ?? kebabCaseName }
 
     /// The name in Swift and in Kubernetes.
     public var camelCaseName: String {
         let words = name.split(separator: "_")
         return words.dropFirst().reduce(String(words[0])) {
             $0 + $1.prefix(1).uppercased() + $1.dropFirst()
+        }
+    }
+
+    /// The value with which a change clears the field.
+    public var emptyValue: JSONValue {
+        switch kind {
+        case .string, .choice: ""
+        case .bool: false
+        case .integer: 0
+        case .stringList, .stringSet: []
+        case .stringMap: [:]
         }
     }
 
@@ -101,14 +140,29 @@ public struct ResourceField: Sendable {
     }
 }
 
+extension ResourceField.Flag {
+    static let regions = Self(
+        help: "The only regions that may hold replicas.",
+        valueName: "region,...",
+        isClearable: true
+    )
+    static let leaderRegion = Self(
+        help: "The region that should hold the leader.",
+        valueName: "region",
+        isClearable: true
+    )
+}
+
 extension JSONValue {
     public static func strings(_ strings: [String]) -> JSONValue {
         .array(strings.map { .string($0) })
     }
 
     /// Adds the members of `other` that an object lacks, at any depth, after its own.
+    ///
+    /// A reference to another schema is complete.
     public mutating func fill(from other: JSONValue) {
-        guard var all = members else { return }
+        guard var all = members, self["$ref"] == nil else { return }
         for member in other.members ?? [] {
             if let index = all.firstIndex(where: { $0.key == member.key }) {
                 all[index].value.fill(from: member.value)

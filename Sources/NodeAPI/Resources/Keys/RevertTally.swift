@@ -2,7 +2,7 @@ public import MartletBytes
 internal import MartletKeyspaceModel
 
 /// What a revert does with a key; the raw values appear in JSON.
-public enum RevertAction: String, Sendable, CaseIterable, Encodable {
+public enum RevertAction: String, Sendable, CaseIterable, Codable {
     case recreate, overwrite, delete
 
     /// Not written, because it was changed after the revisions that are undone.

@@ -81,9 +81,7 @@ extension UserSpec: ManagedSpec {
             "change user \(name)",
             risks: removed.flatMap { LossPlan(dropping: $0).risks }
         )
-        for quota in limits.keys.sorted() where quotas[quota] == nil {
-            plan.add(removingQuota: quota)
-        }
+        plan.add(removingQuotas: limits)
         try approve(plan)
         if !added.isEmpty || !removed.isEmpty {
             try await admin.updateACLs(adding: Array(added), removing: removed, in: tenant)

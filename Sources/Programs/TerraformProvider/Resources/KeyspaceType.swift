@@ -20,7 +20,13 @@ struct KeyspaceType: ResourceType {
 
     func read(_ state: Object, _ client: AdminClient) async throws -> Object? {
         let tenant = try await client.visibleTenant(state.tenant)
-        guard var keyspace = try await client.keyspace(state.name, in: state.tenant) else {
+        guard
+            var keyspace = try await client.find(
+                KeyspaceResource.self,
+                state.name,
+                in: state.tenant
+            )
+        else {
             return nil
         }
         if state["regions"].elements.isEmpty {

@@ -11,37 +11,17 @@ struct TenantType: ResourceType {
     let idFormat = "NAME"
     let holdsData = true
 
-    let attributes = [
-        Attribute("name", .string, .required, "The tenant's name.", isIdentity: true),
-        Attribute(
-            "admins",
-            .stringSet,
-            .defaulted([]),
-            "The users that may do everything in the tenant. Default: none."
-        ),
-        Attribute(
-            "regions",
-            .stringSet,
-            .defaulted([]),
-            "The only regions that may hold its data. Default: all.",
-            risk: LossPlan.regionRisk
-        ),
-        Attribute(
-            "suspended",
-            .bool,
-            .defaulted(false),
-            "Whether all its clients are rejected. Default: `false`.",
-            risk: LossPlan.accessRisk
-        ),
-        Attribute(
-            "force_destroy",
-            .bool,
-            .defaulted(false),
-            "Whether to delete it even if it still has topics, or keyspaces other than `default`. "
-                + "Default: `false`."
-        ),
-        .accept,
-    ]
+    let attributes: [Attribute] =
+        TenantResource.fields.filter(\.isIdentity) + TenantUpdate.fields + [
+            Attribute(
+                "force_destroy",
+                .bool,
+                .defaulted(false),
+                "Whether to delete it even if it still has topics, or keyspaces other than `default`. "
+                    + "Default: `false`."
+            ),
+            .accept,
+        ]
 
     func id(of object: Object) -> [Value] { [object["name"]] }
 
@@ -54,20 +34,14 @@ struct TenantType: ResourceType {
 
     func read(_ state: Object, _ client: AdminClient) async throws -> Object? {
         try await client.tenant(state.name).map {
-            [
-                "admins": Value(set: $0.admins), "regions": Value(set: $0.regions),
-                "suspended": .bool($0.suspended),
-            ]
+            try TenantUpdate(admins: $0.admins, regions: $0.regions, suspended: $0.suspended)
+                .state()
         }
     }
 
     func create(_ change: ResourceChange, _ client: AdminClient) async throws {
         let planned = change.planned
-        try await client.createTenant(
-            planned.name,
-            admins: planned["admins"].strings,
-            regions: planned["regions"].strings
-        )
+        try await client.create(TenantResource(planned))
         if planned["suspended"].isTrue {
             try await client.updateTenant(planned.name, TenantUpdate(suspended: true))
         }
@@ -78,15 +52,8 @@ struct TenantType: ResourceType {
         from prior: Object,
         _ client: AdminClient
     ) async throws -> Object {
-        let changed = { (name: String) in
-            change.planned[name] == prior[name] ? nil : change.planned[name]
-        }
-        let update = TenantUpdate(
-            admins: changed("admins")?.strings,
-            regions: changed("regions")?.strings,
-            suspended: changed("suspended")?.isTrue
-        )
-        try await client.updateTenant(prior.name, update)
+        let changed = try TenantUpdate(change.planned).changedValues(since: TenantUpdate(prior))
+        try await client.updateTenant(prior.name, TenantUpdate(values: changed))
         return [:]
     }
 

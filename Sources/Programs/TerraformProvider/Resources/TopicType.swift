@@ -55,10 +55,8 @@ struct TopicType: ResourceType {
         }
         guard let changes else {
             let changed = planned["settings"].stringMap.changes(since: prior["settings"].stringMap)
+            change.losses = try TopicResource(planned).plan(since: TopicResource(prior))
             change.losses.effects = Retention.possibleLosses(changing: changed.keys)
-            for (name, old) in prior["settings"].stringMap where changed[name] == .some(nil) {
-                change.losses.add(removing: name, was: old)
-            }
             return
         }
         let risks = changes.flatMap { $0.risks ?? [] }

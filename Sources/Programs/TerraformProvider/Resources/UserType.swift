@@ -10,24 +10,15 @@ struct UserType: ResourceType {
     let noun = "user"
     let summary = "A user that logs in with a password."
 
-    let attributes: [Attribute] = [
-        .tenant,
-        Attribute("name", .string, .required, "The name, without the tenant.", isIdentity: true),
-        Attribute(
-            "password",
-            .string,
-            .optional,
-            "A new user needs one. If it is omitted, an existing user keeps its password.",
-            isSensitive: true,
-            isWriteOnly: true
-        ),
-        Attribute(
-            version,
-            .integer(1...Int64.max),
-            .computed,
-            "Starts at 1, and increases whenever the provider changes the password."
-        ),
-    ]
+    let attributes: [Attribute] =
+        [.tenant] + UserResource.fields + [
+            Attribute(
+                version,
+                .integer(1...Int64.max),
+                .computed,
+                "Starts at 1, and increases whenever the provider changes the password."
+            )
+        ]
 
     func validate(_ config: Object) throws(Problem) {
         if let name = config["name"].string {
@@ -60,16 +51,14 @@ struct UserType: ResourceType {
 
     func read(_ state: Object, _ client: AdminClient) async throws -> Object? {
         _ = try await client.visibleTenant(state.tenant)
-        guard try await client.hasUser(state.name, in: state.tenant) else { return nil }
+        guard try await client.find(UserResource.self, state.name, in: state.tenant) != nil else {
+            return nil
+        }
         return [Self.version: .integer(state[Self.version].integer ?? 1)]
     }
 
     func create(_ change: ResourceChange, _ client: AdminClient) async throws {
-        try await client.createUser(
-            change.planned.name,
-            password: change.config["password"].string ?? "",
-            in: change.planned.tenant
-        )
+        try await client.create(UserResource(change.config), in: change.planned.tenant)
     }
 
     func update(

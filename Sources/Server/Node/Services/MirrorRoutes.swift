@@ -11,7 +11,7 @@ internal import MartletSessions
 ///
 /// The node adds this route, so that neither the admin API nor the mirror, which the CLI runs, needs the other.
 struct MirrorRoutes: APIRoutes {
-    private struct Row: Encodable {
+    private struct Row: Codable {
         let kind: String
         let name: String
         let state: String
@@ -27,14 +27,14 @@ struct MirrorRoutes: APIRoutes {
     }
 
     func add(to table: inout RouteTable) {
-        table.add(.get, "mirrors") { _, caller in
+        table.addRead("mirrors") { _, caller in
             // Anyone else would get a list that silently leaves out what its ACLs hide.
             guard caller.permissions.isTenantAdmin || caller.permissions.isClusterAdmin else {
                 caller.audit("ListMirrors", "tenant \(caller.tenantName)", .denied)
                 throw APIError(.forbidden, "only an admin may list mirrors")
             }
             let rows = try await report(for: caller).copies.map(Row.init)
-            return try .json(Page(items: rows, total: rows.count))
+            return Page(items: rows, total: rows.count)
         }
     }
 

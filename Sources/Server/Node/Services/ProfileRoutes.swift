@@ -28,7 +28,9 @@ struct ProfileRoutes: APIRoutes {
     let nodeName: String
 
     func add(to table: inout RouteTable) {
-        table.add(.post, "debug-profile", query: ["seconds"]) { request, caller in
+        table.add(.post, "debug-profile", query: ["seconds"], returns: NodeProfile.self) {
+            request,
+            caller in
             guard caller.permissions.isClusterAdmin else {
                 caller.audit(Self.action, "node \(nodeName)", .denied)
                 throw APIError(.forbidden, "only a cluster admin may profile a node")

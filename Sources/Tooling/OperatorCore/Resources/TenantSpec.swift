@@ -7,6 +7,10 @@ public import MartletResources
 /// It is in its Cluster's namespace and has the tenant's name, so only the cluster's owners can bind a
 /// namespace, and two resources cannot claim one tenant.
 public struct TenantSpec: ClusterScopedSpec {
+    private enum CodingKeys: CodingKey {
+        case clusterRef, namespaces, quotas, suspended, deletionPolicy
+    }
+
     public static let kind = "Tenant"
     public static let crossesNamespaces = false
 
@@ -15,13 +19,22 @@ public struct TenantSpec: ClusterScopedSpec {
 
     public var clusterRef: ClusterReference
     public var namespaces: [String]?
-    public var admins: [String]?
-    public var regions: [String]?
     public var quotas: [String: JSONValue]?
     public var suspended: Bool?
     public var deletionPolicy: DeletionPolicy?
+    private let json: JSONValue
 
     public typealias Status = TenantStatus
+
+    public init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        clusterRef = try fields.decode(ClusterReference.self, forKey: .clusterRef)
+        namespaces = try fields.decodeIfPresent([String].self, forKey: .namespaces)
+        quotas = try fields.decodeIfPresent([String: JSONValue].self, forKey: .quotas)
+        suspended = try fields.decodeIfPresent(Bool.self, forKey: .suspended)
+        deletionPolicy = try fields.decodeIfPresent(DeletionPolicy.self, forKey: .deletionPolicy)
+        json = try JSONValue(from: decoder)
+    }
 
     public func resource(named name: String) throws(Outcome) -> TenantResource {
         guard name != Self.defaultName else {
@@ -30,8 +43,7 @@ public struct TenantSpec: ClusterScopedSpec {
                 "the tenant 'default' administers the cluster, so it cannot be given to a namespace"
             )
         }
-        var tenant = TenantResource(name: name)
-        (tenant.admins, tenant.regions) = (admins, regions)
+        var tenant = try TenantResource(spec: json, named: name)
         tenant.quotas = try quotas?.limits()
         return try tenant.validated()
     }

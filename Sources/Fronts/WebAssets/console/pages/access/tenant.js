@@ -6,9 +6,9 @@ import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
 import { button, deleteButton, iconButton } from "../../ui/buttons.js";
 import { formDialog, planConsent, planDialog } from "../../ui/dialog.js";
-import { field, listValue, textInput } from "../../ui/fields.js";
 import { chips, link, muted, pageHeader, section, stats } from "../../ui/layout.js";
 import { slicedTable } from "../../ui/list.js";
+import { resourceFields } from "../../ui/resource-fields.js";
 import { bind, boundary, emptyState } from "../../ui/states.js";
 import { column, controlsColumn, numberColumn } from "../../ui/table.js";
 import { toast } from "../../ui/toast.js";
@@ -117,25 +117,19 @@ function actions(tenant, onChanged) {
     ]);
 }
 
-function editTenant(tenant, update) {
-  const admins = textInput({ value: tenant.admins.join(", ") });
-  const regions = textInput({ value: tenant.regions.join(", "), placeholder: "Any" });
-  const ifChanged = (input, list) =>
-    input.value === list.join(", ") ? undefined : listValue(input);
+async function editTenant(tenant, update) {
+  const { elements, read } = await resourceFields("TenantUpdate", {
+    admins: { hint: "Separated by commas. ACLs do not apply to admins." },
+    regions: { hint: "Separated by commas. Replicas outside them are moved." },
+    suspended: null,
+  }, tenant);
   const consent = planConsent("Remove these admins");
   formDialog({
     title: `Edit ${tenant.name}`,
     action: "Save",
-    fields: [
-      field("Admins", admins, "Separated by commas. ACLs do not apply to admins."),
-      field("Regions", regions, "Separated by commas. Replicas outside them are moved."),
-      consent.element,
-    ],
+    fields: [elements, consent.element],
     async submit() {
-      const changes = {
-        admins: ifChanged(admins, tenant.admins),
-        regions: ifChanged(regions, tenant.regions),
-      };
+      const changes = read();
       const preview = await api.patch(path`/tenants/${tenant.name}`, changes, { dry_run: true });
       if (!consent.approves(preview)) return undefined;
       await update(changes);

@@ -5,9 +5,9 @@ import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
 import { createButton } from "../../ui/buttons.js";
 import { formDialog } from "../../ui/dialog.js";
-import { field, fieldRow, listValue, textInput } from "../../ui/fields.js";
 import { badge, link, pageHeader } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
+import { resourceFields } from "../../ui/resource-fields.js";
 import { emptyState, notice } from "../../ui/states.js";
 import { column, numberColumn } from "../../ui/table.js";
 import { quotaInputs, QUOTAS, tenantTraffic, usage, usageProblem } from "./quotas.js";
@@ -53,28 +53,18 @@ export function tenantsPage({ session, signal }) {
   ];
 }
 
-function createTenant() {
-  const nameInput = textInput({ required: true });
-  const admins = textInput();
-  const regions = textInput({ placeholder: "Any" });
+async function createTenant() {
+  const { elements, read } = await resourceFields("TenantResource", {
+    name: { hint: "Lower-case letters, digits and hyphens.", required: true },
+    admins: { hint: "Such as alice, bob. Create these users afterwards." },
+  });
   const quotas = quotaInputs(QUOTAS);
   formDialog({
     title: "Create tenant",
     action: "Create",
-    fields: [
-      field("Name", nameInput, "Lower-case letters, digits and hyphens."),
-      fieldRow(
-        field("Admins", admins, "Such as alice, bob. Create these users afterwards."),
-        field("Regions", regions, "Separated by commas.")),
-      h("fieldset", h("legend", "Quotas"), quotas.element),
-    ],
+    fields: [elements, h("fieldset", h("legend", "Quotas"), quotas.element)],
     async submit() {
-      const { name } = await api.post("/tenants", {
-        name: nameInput.value.trim(),
-        admins: listValue(admins),
-        regions: listValue(regions),
-        quotas: quotas.readChanges(),
-      });
+      const { name } = await api.post("/tenants", { ...read(), quotas: quotas.readChanges() });
       navigate(href(path`/tenants/${name}`));
       return `Created tenant ${name}`;
     },

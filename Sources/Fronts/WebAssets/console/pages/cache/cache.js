@@ -5,10 +5,10 @@ import { Resource } from "../../core/resource.js";
 import { href, withQuery } from "../../core/url.js";
 import { button, deleteButton, iconButton } from "../../ui/buttons.js";
 import { acceptedRisks, formDialog, planConsent, planDialog } from "../../ui/dialog.js";
-import { field, fieldRow, integerInput, integerValue, listValue, select, showField, textInput }
-  from "../../ui/fields.js";
+import { field, select, showField } from "../../ui/fields.js";
 import { badge, chips, link, pageHeader, section, stats } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
+import { resourceFields } from "../../ui/resource-fields.js";
 import { bind, boundary, emptyState, view } from "../../ui/states.js";
 import { column, controlsColumn, numberColumn, table } from "../../ui/table.js";
 import { preview } from "../../ui/value.js";
@@ -92,38 +92,33 @@ function storage({ mode, keyspace, delay_ms, compact, partitions, replicas, regi
   ];
 }
 
-function setPrefix(onChange) {
-  const prefix = textInput({ placeholder: "All other keys" });
-  const mode = select(["durable", "volatile", "write-through", "write-back"], { onchange: showFields });
-  const partitions = integerInput({ min: 1, max: 256, placeholder: 1 });
-  const replicas = select([["", "Default"], "3", "5"]);
-  const [regions, leaderRegion] = [textInput(), textInput()];
-  const keyspace = textInput({ required: true, value: "default" });
-  const delay = integerInput({ min: 10, max: 60_000, value: 1000 });
+async function setPrefix(onChange) {
+  const { elements, controls, read } = await resourceFields("CachePrefixResource", {
+    prefix: {
+      hint: "It keeps its keys, and if it is durable the settings that you leave empty.",
+      placeholder: "All other keys",
+    },
+    mode: { onchange: showFields },
+    keyspace: { hint: "Users of the prefix need ACLs on this keyspace too.", required: true, value: "default" },
+    delay_ms: { label: "Delay", hint: "In milliseconds. A node that fails loses this much.", value: 1000 },
+    compact: null,
+  });
+  const { prefix, mode, keyspace, delay_ms: delay, clearable } = controls;
+  const placement = [controls.partitions, controls.replicas, controls.regions, controls.leader_region];
   const retention = select(["keep", "compact"], {});
-  const clearable = select([["", "Default"], "no", "yes"]);
   const consent = planConsent("Accept these effects");
+  mode.value = "durable";
 
   function showFields() {
-    for (const each of [partitions, replicas, regions, leaderRegion]) showField(each, mode.value === "durable");
+    for (const each of placement) showField(each, mode.value === "durable");
     for (const each of [keyspace, retention]) showField(each, isBacked(mode.value));
     showField(delay, mode.value === "write-back");
     showField(clearable, mode.value !== "volatile");
   }
 
   async function submit() {
-    const shown = (control, value) => !control.disabled && value || undefined;
-    const wanted = {
-      mode: mode.value,
-      partitions: shown(partitions, integerValue(partitions)),
-      replicas: shown(replicas, integerValue(replicas)),
-      regions: shown(regions, regions.value.trim() && listValue(regions)),
-      leader_region: shown(leaderRegion, leaderRegion.value.trim()),
-      keyspace: shown(keyspace, keyspace.value.trim()),
-      delay_ms: shown(delay, integerValue(delay)),
-      compact: shown(retention, retention.value === "compact"),
-      clearable: shown(clearable, clearable.value) && clearable.value === "yes",
-    };
+    const compact = !retention.disabled && retention.value === "compact" || undefined;
+    const wanted = { ...read(), prefix: undefined, compact };
     const route = (query) => prefixRoute(prefix.value, query);
     if (!consent.approves(await api.put(route({ dry_run: true }), wanted))) return undefined;
     await api.put(route({ accept: acceptedRisks(consent.element) }), wanted);
@@ -135,18 +130,8 @@ function setPrefix(onChange) {
     title: "Set a prefix",
     action: "Save",
     fields: [
-      field("Prefix", prefix, "It keeps its keys, and if it is durable the settings that you leave empty."),
-      field("Mode", mode),
-      fieldRow(
-        field("Partitions", partitions, "Another number splits or merges them."),
-        field("Replicas", replicas)),
-      fieldRow(
-        field("Regions", regions, "Separated by commas."),
-        field("Leader region", leaderRegion)),
-      field("Keyspace", keyspace, "Users of the prefix need ACLs on this keyspace too."),
-      field("Delay", delay, "In milliseconds. A node that fails loses this much."),
+      elements,
       field("History", retention, "Compacting frees overwritten values, also of etcd clients."),
-      field("Clearable", clearable, "Whether FLUSHDB deletes the stored keys."),
       consent.element,
     ],
     submit,

@@ -4,9 +4,9 @@ import { count, size } from "../../core/format.js";
 import { href, path } from "../../core/url.js";
 import { createButton, iconButton } from "../../ui/buttons.js";
 import { formDialog, planDialog } from "../../ui/dialog.js";
-import { field, fieldRow, integerValue, listValue, select, textInput } from "../../ui/fields.js";
 import { badge, chips, link, pageHeader, sizeMeter } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
+import { resourceFields } from "../../ui/resource-fields.js";
 import { emptyState } from "../../ui/states.js";
 import { column, controlsColumn, numberColumn } from "../../ui/table.js";
 import { nodeNames, visibleNodes } from "../cluster/node-names.js";
@@ -51,28 +51,16 @@ export function keyspacesPage({ session, signal }) {
   return [pageHeader({ title: "Keyspaces", actions }), list.element];
 }
 
-function createKeyspace(onCreated) {
-  const name = textInput({ required: true });
-  const replicas = select([["", "Default"], "3", "5"]);
-  const regions = textInput({ placeholder: "Any" });
-  const leaderRegion = textInput({ placeholder: "Any" });
+async function createKeyspace(onCreated) {
+  const { elements, read } = await resourceFields("KeyspaceResource", {
+    name: { hint: "Lower-case letters, digits and hyphens." },
+  });
   formDialog({
     title: "Create keyspace",
     action: "Create",
-    fields: [
-      field("Name", name, "Lower-case letters, digits and hyphens."),
-      field("Replicas", replicas),
-      fieldRow(
-        field("Regions", regions, "Separated by commas."),
-        field("Leader region", leaderRegion)),
-    ],
+    fields: elements,
     async submit() {
-      const created = await api.post("/keyspaces", {
-        name: name.value.trim(),
-        replicas: integerValue(replicas),
-        regions: listValue(regions),
-        leader_region: leaderRegion.value.trim() || undefined,
-      });
+      const created = await api.post("/keyspaces", read());
       onCreated();
       return `Created keyspace ${created.name}`;
     },

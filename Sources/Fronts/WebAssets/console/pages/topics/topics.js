@@ -4,12 +4,9 @@ import { navigate } from "../../core/router.js";
 import { href, path } from "../../core/url.js";
 import { createButton } from "../../ui/buttons.js";
 import { formDialog } from "../../ui/dialog.js";
-import {
-  field, fieldRow, InputError, integerInput, integerValue, textInput,
-} from "../../ui/fields.js";
 import { badge, pageHeader } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
-import { pairsInput } from "../../ui/pairs-input.js";
+import { resourceFields } from "../../ui/resource-fields.js";
 import { emptyState } from "../../ui/states.js";
 import { column, numberColumn } from "../../ui/table.js";
 import { selectedTenant, tenantFilter } from "../access/tenant-filter.js";
@@ -45,31 +42,16 @@ function status({ offline, under_replicated: underReplicated }) {
   return badge("ok", "In sync");
 }
 
-function createTopic(tenant) {
-  const nameInput = textInput({ required: true });
-  const partitions = integerInput({ min: 1, placeholder: "Default" });
-  const replicas = integerInput({ min: 1, placeholder: "Default" });
-  const settings = pairsInput("Settings", "setting");
+async function createTopic(tenant) {
+  const { elements, read } = await resourceFields("TopicResource", {
+    name: { hint: "Letters, digits, periods, underscores and hyphens." },
+  });
   formDialog({
     title: tenant ? `Create topic in ${tenant}` : "Create topic",
     action: "Create",
-    fields: [
-      field("Name", nameInput, "Letters, digits, periods, underscores and hyphens."),
-      fieldRow(field("Partitions", partitions), field("Replicas", replicas)),
-      settings.element,
-    ],
+    fields: elements,
     async submit() {
-      const name = nameInput.value.trim();
-      const pairs = settings.read().map((pair) => pair.map((text) => text.trim()));
-      if (new Map(pairs).size < pairs.length) {
-        throw new InputError(settings.element.elements[0], "A setting is given more than once.");
-      }
-      await api.post("/topics", {
-        name,
-        partitions: integerValue(partitions),
-        replicas: integerValue(replicas),
-        settings: Object.fromEntries(pairs),
-      }, { tenant });
+      const { name } = await api.post("/topics", read(), { tenant });
       navigate(href(path`/topics/${name}`, { tenant }));
       return `Created topic ${name}`;
     },
