@@ -641,7 +641,7 @@ def test_a_field_that_is_added_to_a_resource_is_in_its_form(console, root, url, 
     document = AdminAPI(url, root.ssl_context()).get("openapi.json")
     added = {"type": "integer", "minimum": 10, "maximum": 99, "description": "How long."}
     document["components"]["schemas"]["KeyspaceResource"]["properties"]["idle_ms"] = added
-    console.page.route("**/api/v1/openapi.json", lambda route: route.fulfill(json=document))
+    console.page.route("**/api/v1/openapi.json", lambda route: route.fulfill(json=document), times=1)
     console.open("/keyspaces")
     console.click("Create keyspace")
     expect(console.dialog).to_contain_text("How long.")

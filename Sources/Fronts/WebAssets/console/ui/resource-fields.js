@@ -5,8 +5,6 @@ import { h } from "../core/dom.js";
 import { field, InputError, integerInput, integerValue, listValue, select, textInput } from "./fields.js";
 import { pairsInput } from "./pairs-input.js";
 
-let schemas;
-
 /**
  * @param {string} schemaName
  * @param {Record<string, object | null>} [overrides] By field: a `label`, a `hint` and the control's
@@ -16,7 +14,7 @@ let schemas;
  *   `read` returns the fields that are shown and differ from `current`.
  */
 export async function resourceFields(schemaName, overrides = {}, current = {}) {
-  schemas ??= (await api.get("/openapi.json")).components.schemas;
+  const { schemas } = (await api.get("/openapi.json")).components;
   const { properties, required = [] } = schemas[schemaName];
   const [elements, controls, readers] = [[], {}, {}];
   for (const [name, schema] of Object.entries(properties)) {
