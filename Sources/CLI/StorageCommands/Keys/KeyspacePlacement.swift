@@ -43,10 +43,15 @@ extension Keyspaces {
                     "Nothing to change: give --replicas, --regions, --leader-region or --unset."
                 )
             }
+            _ = try declared()
+        }
+
+        private func declared() throws -> KeyspaceResource {
+            try placement.resource(["name": .string(name)], clearing: unset)
         }
 
         func run() async throws {
-            let keyspace = try placement.resource(["name": .string(name)], clearing: unset)
+            let keyspace = try declared()
             try await etcd.withClient(.cluster) { client, _ in
                 let policy = try await client.setKeyspacePolicy(
                     name,
