@@ -39,7 +39,12 @@ import Testing
                 ],
             ],
         ]
-        #expect(try schemas.schema(of: Order.self, isRequest: true) == expected)
+        let schema = try schemas.schema(of: Order.self, isRequest: true)
+        for key in ["type", "additionalProperties", "required"] {
+            #expect(schema[key] == expected[key])
+        }
+        #expect(schema["properties"]?.fields == expected["properties"]?.fields)
+        #expect(schema["properties"]?.members?.map(\.key) == ["state", "lines", "notes"])
         #expect(schemas.named["Line"]?["properties"] == ["unit_price": ["type": "number"]])
         #expect(try schemas.schema(of: Order.self, isRequest: false)["additionalProperties"] == nil)
     }
