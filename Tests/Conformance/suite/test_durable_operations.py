@@ -524,7 +524,7 @@ def test_apply_and_export(tenants, tenant, tmp_path):
     assert "no changes" in apply([]).stdout
     assert "1 deleted" in apply([users], "--prune").stdout
     assert_filled(cache)
-    assert "1 created" in apply([volatile]).stdout
+    assert "1 created" in apply([volatile], "--accept", "durable-data").stdout
     assert_filled(cache)
 
 
