@@ -209,8 +209,8 @@ public actor BackupWriter {
         return name
     }
 
-    /// Returns the names of the catalog's objects. They are never shared, so they are not recorded.
-    private func upload(_ catalog: BackupCatalog) async throws -> (head: String, parts: [String]) {
+    /// Returns the names of its objects, the one with the first line first; they are never shared, nor recorded.
+    private func upload(_ catalog: BackupCatalog) async throws -> [String] {
         var (lines, parts) = (ByteWriter(), [String]())
         for tenant in catalog.tenants {
             try await tenant.forEachLine { line in
@@ -226,7 +226,7 @@ public actor BackupWriter {
         try text.line(head)
         for name in parts { try text.line(CatalogLine.part(object: name)) }
         text.slice(lines.slice)
-        return (try await start(text.slice) { _, _ in }, parts)
+        return [try await start(text.slice) { _, _ in }] + parts
     }
 
     /// Waits for the uploads, checks that every object exists, and writes the manifest and the index.
@@ -234,11 +234,11 @@ public actor BackupWriter {
         _ catalog: BackupCatalog,
         unavailable: [UInt64] = []
     ) async throws -> BackupSummary {
-        let parts: [String]
-        (summary.catalog, parts) = try await upload(catalog)
+        let catalogObjects = try await upload(catalog)
+        summary.catalog = catalogObjects[0]
         while !uploads.isEmpty { try await awaitUpload() }
         var objects: [String: BackupManifest.Object] = [:]
-        for name in catalog.chunks.flatMap(\.objects) + parts + [summary.catalog] {
+        for name in catalog.chunks.flatMap(\.objects) + catalogObjects {
             guard let object = uploaded[name] ?? inherited[name] else {
                 preconditionFailure("a chunk is either uploaded or inherited")
             }
