@@ -8,6 +8,17 @@ import MartletOperatorCore
 import MartletUserInput
 
 @main
+enum OperatorProgram {
+    /// It is synchronous, because the test executable cannot link a second module with an async `main`.
+    static func main() {
+        Task {
+            await Operator.main(nil)
+            exit(0)
+        }
+        dispatchMain()
+    }
+}
+
 struct Operator: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "martlet-operator",
