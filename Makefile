@@ -36,7 +36,7 @@ help: ## list the targets
 run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 9092, Redis on 6379, console on 8080); ARGS adds flags
 	bin/martlet start --dev $(ARGS)
 
-test: ## build and run the Swift tests; MODULE=Journal for one module, FILTER=regex for some tests
+test: ## build and run the Swift tests; MODULE=Storage for one module, FILTER=regex for some tests
 	@$(if $(MODULE),,$(call estimate,$(PROGRAMS)/Simulator,about 10 minutes after 'make run' and 35 without it))
 	MARTLET_MODULES='$(MODULE)' Tools/build release $(if $(MODULE),--product martletPackageTests,--build-tests)
 	@Tools/unit-tests $(PROGRAMS) '$(FILTER)'
@@ -128,7 +128,7 @@ upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade under load, from R
 
 mutants: ## plant each known bug, and check that the simulator finds it; MODE=models for the model-based tests
 ifeq ($(MODE),models)
-	MARTLET_MODULES=Coordinators,Journal,Keyspace,RaftCore,Streams Tools/build mutants --product martletPackageTests
+	MARTLET_MODULES=Streams,Storage,Keyspace,RaftCore Tools/build mutants --product martletPackageTests
 	Tools/unit-tests .build-mutants/release 'Bug(Of[A-Za-z]+)?IsFound|MutantIsFound'
 else
 	$(if $(MODE),$(error MODE is models, or unset))
@@ -141,7 +141,7 @@ fuzz: ## fuzz every decoder and route: SECONDS=600 in total; TARGET=hpack for on
 	Tools/fuzz .build-address/release/Fuzz $(or $(SECONDS),600) $(TARGET)
 
 SANITIZER ?= thread
-sanitize: setup ## real nodes under SANITIZER=thread or address; with MODULE=Journal or all, Swift tests instead
+sanitize: setup ## real nodes under SANITIZER=thread or address; with MODULE=Storage or all, Swift tests instead
 	$(if $(filter-out thread address,$(SANITIZER)),$(error SANITIZER is thread or address))
 ifdef MODULE
 	MARTLET_MODULES='$(filter-out all,$(MODULE))' Tools/build $(SANITIZER) --product martletPackageTests

@@ -32,7 +32,7 @@ extension LineRule {
             layers: ["Verification"],
             modules: simulated.union(features),
             exemptPaths: [
-                "Sources/Platform/ObjectStorage/Directory/",
+                "Sources/Platform/Remote/ObjectStorage/Directory/",
                 "Sources/Verification/Simulation/Core/TaskScheduler.swift",
             ],
             words: ["Task", "Clock", "Date", "NIODeadline", "andom", "shuffle", "UUID("],
@@ -151,7 +151,10 @@ extension LineRule {
             layers: pure,
             exempt: converters,
             // A sorted set's scores are copied, and never computed.
-            exemptPaths: ["Sources/Wire/RESPWire/KeyContents.swift", "Sources/Wire/RESPWire/RDB/"],
+            exemptPaths: [
+                "Sources/Wire/Formats/RESPWire/KeyContents.swift",
+                "Sources/Wire/Formats/RESPWire/RDB/",
+            ],
             words: ["Double", "Float", "CGFloat"],
             caught: [
                 "var load: Double", "let share = Float(count) / 2", "let x: Float64 = 1",

@@ -4,7 +4,7 @@ import Testing
 /// A failed call must not pass for an answer, so only the module Files calls the file system (docs/design/journal.md).
 struct FileAccessTests {
     private static let layer = [
-        "Sources/Platform/Files/", "Sources/Platform/SystemEnvironment/OpenFile+Linux.swift",
+        "Sources/Platform/Host/Files/", "Sources/Platform/SystemEnvironment/OpenFile+Linux.swift",
     ]
 
     private static let systemCalls = [

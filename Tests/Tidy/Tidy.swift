@@ -14,15 +14,15 @@ struct Tidy {
             "what waits for a thread: Swift has no condition variable of its own"
         ),
         (
-            "Sources/Engine/Sessions/SharedBudget.swift", "@unchecked Sendable",
+            "Sources/Engine/NodeRuntime/Sessions/SharedBudget.swift", "@unchecked Sendable",
             "a buffer of atomics, which Array cannot hold"
         ),
         (
-            "Sources/Features/CacheScripts/Sandbox.swift", "@unchecked Sendable",
+            "Sources/Features/CacheStore/CacheScripts/Sandbox.swift", "@unchecked Sendable",
             "a Lua state, which calls a caller's closure while the engine's lock is held"
         ),
         (
-            "Sources/NodeAPI/NodeClient/NodeCall.swift", "@unchecked Sendable",
+            "Sources/NodeAPI/Operations/NodeClient/NodeCall.swift", "@unchecked Sendable",
             "a task keeps a call that only the home shard uses"
         ),
         (

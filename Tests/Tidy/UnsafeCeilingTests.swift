@@ -7,8 +7,8 @@ import Testing
 struct UnsafeCeilingTests {
     private static let ceilings: [(layer: String, lines: Int)] = [
         ("Base", 40), ("Core", 12), ("Wire", 171), ("Platform", 32), ("SDK", 18), ("Engine", 27),
-        ("NodeAPI", 2), ("Features", 5), ("Fronts", 36), ("Tooling", 2),
-        ("Server", 1), ("Verification", 14), ("CLI", 1), ("Programs", 0),
+        ("NodeAPI", 2), ("Features", 5), ("Fronts", 35), ("Tooling", 2),
+        ("Server", 2), ("Verification", 14), ("CLI", 1), ("Programs", 0),
     ]
 
     @Test(arguments: ceilings)

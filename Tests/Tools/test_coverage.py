@@ -11,13 +11,13 @@ SOURCES = {
         case "--keys": append()
         default: seal()
         }""",
-    "Engine/Journal/Journal.swift": """
+    "Engine/Storage/Journal/Journal.swift": """
         func append() { print("1 passed, 0 failed") }
         func seal() { print("1 passed, 0 failed") }
         func repair(
             count: Int
         ) { print(count) }""",
-    "Server/Node/Node.swift": "// Not linked.\ninternal import MartletJournal\n",
+    "Server/Node/Node.swift": "// Not linked.\ninternal import MartletStorage\n",
 }
 
 
@@ -30,5 +30,6 @@ def test_modes_are_merged_and_unlinked_modules_count(tmp_path):
     subprocess.run(["swiftc", *flags, *paths[:2]], check=True)
     report = subprocess.check_output([TOOL, "--package", tmp_path, "--built", tmp_path], text=True)
     rows = [" ".join(line.split()) for line in report.splitlines()]
-    assert [row for row in rows if ".swift" in row] == ["Sources/Engine/Journal/Journal.swift:4: repair"]
-    assert rows[-4:] == ["Journal 2 3 66.7%", "Node 0 1 0.0%", "Core and Engine 2 3 66.7%", "total 2 4 50.0%"]
+    unreached = [row for row in rows if ".swift" in row]
+    assert unreached == ["Sources/Engine/Storage/Journal/Journal.swift:4: repair"]
+    assert rows[-4:] == ["Node 0 1 0.0%", "Storage 2 3 66.7%", "Core and Engine 2 3 66.7%", "total 2 4 50.0%"]

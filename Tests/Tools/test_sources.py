@@ -57,7 +57,7 @@ def test_the_fault_library_intercepts_every_call_of_the_file_layer(tmp_path):
     subprocess.run(["clang", "-shared", "-fPIC", "-o", library, source], check=True)
     intercepted = subprocess.check_output(["nm", "-D", "--defined-only", library], text=True).split()
     platform = ROOT / "Sources" / "Platform"
-    sources = [*platform.glob("Files/*.swift"), platform / "SystemEnvironment" / "OpenFile+Linux.swift"]
+    sources = [*platform.glob("Host/Files/*.swift"), platform / "SystemEnvironment/OpenFile+Linux.swift"]
     sources += [platform / "CPosix" / "posix.c"]
     named = {name for source in sources for name in re.findall(r"(?<![.\w])(\w+)\(", source.read_text())}
     libc = ctypes.CDLL("libc.so.6")

@@ -4,9 +4,7 @@ struct CodecEmitter {
     let recursive: Set<String>
 
     func source(of chapter: Chapter) -> String {
-        var lines = Lines(imports: [
-            "public import MartletBytes", "public import MartletKeyspaceModel",
-        ])
+        var lines = Lines(imports: ["public import MartletModel"])
         for enumeration in chapter.enumerations {
             emit(typeName(ofEnumeration: enumeration.name), into: &lines)
         }

@@ -3,7 +3,7 @@
 //     swift run GenerateEtcdWire            writes them
 //     swift run GenerateEtcdWire --check    says which differ, and fails if any does
 //
-// The values go to Sources/Base/KeyspaceModel/Generated; the codecs, the table of methods and the
+// The values go to Sources/Base/Model/KeyspaceModel/Generated; the codecs, the table of methods and the
 // files' descriptors, which gRPC's server reflection tells, to Sources/Wire/EtcdWire/Generated. The parser knows what our files use of proto3 and refuses the
 // rest; the emitted code leans on WireReader and WireFields, which are written by hand.
 //
@@ -25,10 +25,10 @@ struct Generator {
         "access.proto", "nodes.proto", "tenants.proto", "diagnostics.proto", "imports.proto",
         "history.proto",
     ]
-    static let modelFolder = "Sources/Base/KeyspaceModel/Generated"
+    static let modelFolder = "Sources/Base/Model/KeyspaceModel/Generated"
     static let codecFolder = "Sources/Wire/EtcdWire/Generated"
     static let providerFolder = "Sources/Programs/TerraformProvider/Generated"
-    static let xdsFolder = "Sources/Fronts/XDSProtocol/Wire/Generated"
+    static let xdsFolder = "Sources/Features/Services/XDSProtocol/Wire/Generated"
 
     static func main() {
         do {

@@ -9,7 +9,9 @@ struct Lines {
         imports.forEach { add($0) }
     }
 
+    /// Blank lines do not accumulate.
     mutating func add(_ line: String) {
+        if line.isEmpty, text.hasSuffix("\n\n") { return }
         text += line.isEmpty ? "\n" : String(repeating: "    ", count: depth) + line + "\n"
     }
 

@@ -68,7 +68,7 @@ struct MethodEmitter {
 
     /// The conformances to `EtcdRequest`; a request that several methods take belongs to the first.
     var requestSource: String {
-        var lines = Lines(imports: ["public import MartletKeyspaceModel"])
+        var lines = Lines(imports: ["public import MartletModel"])
         var seen: Set<String> = []
         for method in methods where !method.path.hasPrefix("/grpc.") {
             guard seen.insert(method.request).inserted else { continue }

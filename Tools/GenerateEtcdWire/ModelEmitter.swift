@@ -3,7 +3,7 @@ struct ModelEmitter {
     let schema: Schema
 
     func source(of chapter: Chapter) -> String {
-        var lines = Lines(imports: ["public import MartletBytes"])
+        var lines = Lines(imports: [])
         for enumeration in chapter.enumerations {
             lines.add("")
             emit(enumeration, into: &lines)
@@ -11,9 +11,6 @@ struct ModelEmitter {
         for message in chapter.messages {
             lines.add("")
             emit(message, into: &lines)
-        }
-        if !lines.text.contains("ByteSlice") {
-            return lines.text.replacing("\n\npublic import MartletBytes\n", with: "\n")
         }
         return lines.text
     }

@@ -62,7 +62,7 @@ struct Generator {
     private static func files(of table: MessageTable) -> [(path: String, text: String)] {
         var files: [(path: String, text: String)] = []
         for api in table.apis {
-            var lines = Lines(imports: ["public import MartletBytes"])
+            var lines = Lines(imports: ["public import MartletModel"])
             for message in [api.request, api.response] {
                 lines.add("")
                 MessageEmitter(message: message, api: propertyName(api.name)).emit(into: &lines)
@@ -70,7 +70,7 @@ struct Generator {
             files.append(("\(codecFolder)/\(typeName(api.name)).swift", lines.text))
         }
         for payload in table.payloads {
-            var lines = Lines(imports: ["public import MartletBytes"])
+            var lines = Lines(imports: ["public import MartletModel"])
             lines.add("")
             MessageEmitter(message: payload, api: nil).emit(into: &lines)
             files.append(("\(codecFolder)/\(payload.name).swift", lines.text))

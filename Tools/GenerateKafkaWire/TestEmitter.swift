@@ -4,7 +4,7 @@ struct TestEmitter {
 
     /// For each structure a way to make one with random values in all fields that a version has.
     var randomValues: String {
-        var lines = Lines(imports: ["import MartletBytes", "import MartletKafkaWire"])
+        var lines = Lines(imports: ["import MartletKafkaWire", "import MartletModel"])
         for message in table.messages {
             for structure in message.structures {
                 let name = structure.name.isEmpty ? "" : ".\(structure.name)"

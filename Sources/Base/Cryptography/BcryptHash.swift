@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 #if canImport(Glibc)
 internal import Glibc

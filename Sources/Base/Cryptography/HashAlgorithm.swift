@@ -1,6 +1,6 @@
-public import MartletBytes
 internal import Crypto
 internal import CryptoExtras
+public import MartletModel
 
 #if canImport(FoundationEssentials)
 internal import FoundationEssentials

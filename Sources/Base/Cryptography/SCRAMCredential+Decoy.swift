@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 extension SCRAMCredential {
     /// A credential for a user whom nobody knows, which no password opens.

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 // Credentials: what is kept of a user's password, and how it is held against what a client shows.
 //

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// The mechanisms of RFC 5802 and RFC 7677 by which a client shows that it knows a password without
 /// telling it.

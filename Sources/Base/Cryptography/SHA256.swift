@@ -1,5 +1,5 @@
-public import MartletBytes
 internal import Crypto
+public import MartletModel
 
 /// An incremental SHA-256 (FIPS 180-4) over byte slices, computed by swift-crypto.
 public struct SHA256: Sendable {

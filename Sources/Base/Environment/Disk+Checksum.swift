@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The read size for a checksum, small enough to stay in the CPU cache.
 private let bytesCheckedAtOnce = 64 << 10

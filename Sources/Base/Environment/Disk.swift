@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// An open file of a `Disk`.
 public struct FileID: Hashable, Sendable {

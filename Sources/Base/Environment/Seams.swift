@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// The way to the other nodes.

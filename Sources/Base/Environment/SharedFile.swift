@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// An open file that whoever has it may have the system send from, also after its disk has closed it.
 ///

@@ -1,10 +1,10 @@
-import MartletCLISupport
-import MartletFiles
-import MartletNode
-import MartletNodeSettings
 import ArgumentParser
+import MartletCLISupport
 import MartletClientCore
 import MartletGroups
+import MartletHost
+import MartletNode
+import MartletNodeSettings
 import MartletWorkloads
 
 #if canImport(Glibc)

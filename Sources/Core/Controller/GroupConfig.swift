@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 /// The settings that a consumer group overrides (a GROUP config resource, KIP-848).
 ///

@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 /// The fields that releases after 0.3 add to a metadata record, as bytes by tag.
 ///

@@ -1,6 +1,5 @@
-public import MartletBytes
 public import MartletCryptography
-internal import MartletModel
+public import MartletModel
 
 /// Who may log in to Kafka's port, and what is kept of their passwords.
 public struct UserTable: Sendable, Equatable {

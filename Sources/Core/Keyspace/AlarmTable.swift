@@ -1,4 +1,4 @@
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// The active alarms, sorted by type and member ID, with cached flags for per-command checks.
 public struct AlarmTable: Sendable, Equatable {

@@ -1,4 +1,3 @@
-public import MartletKeyspaceModel
 public import MartletModel
 
 /// The events of one revision, in order.

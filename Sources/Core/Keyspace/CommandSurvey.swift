@@ -1,5 +1,3 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 extension Keyspace {

@@ -1,5 +1,3 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
 public import MartletModel
 
 extension Keyspace {
@@ -52,8 +50,8 @@ private struct HistoryPage {
 
     private var isFull: Bool {
         request.limit > 0 && response.versions.count >= request.limit
-            || stepCount >= Limits.historyStepsMax
-            || byteCount >= Limits.historyPageBytes
+            || stepCount >= KeyspaceLimits.historyStepsMax
+            || byteCount >= KeyspaceLimits.historyPageBytes
     }
 
     mutating func findRevision(_ query: TimeQuery) {
@@ -118,7 +116,7 @@ private struct HistoryPage {
             item.deletedTime = time(of: next)
         }
         response.versions.append(item)
-        stepCount += Limits.historyStepsPerItem
+        stepCount += KeyspaceLimits.historyStepsPerItem
         byteCount += pair.key.count + pair.value.count
     }
 

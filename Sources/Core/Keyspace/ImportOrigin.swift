@@ -1,4 +1,3 @@
-internal import MartletAccess
 internal import MartletModel
 
 /// The origin of a keyspace's initial content, which limits its revisions and versions.

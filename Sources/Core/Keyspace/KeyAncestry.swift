@@ -62,7 +62,7 @@ struct PackedPosition: Sendable {
 
     static let none = PackedPosition(ChangePosition())
 
-    /// Packs a position whose `sub` must be in `0..<Limits.changesPerRevisionMax`.
+    /// Packs a position whose `sub` must be in `0..<KeyspaceLimits.changesPerRevisionMax`.
     init(_ position: ChangePosition) {
         revision = position.revision
         sub = UInt32(position.sub)

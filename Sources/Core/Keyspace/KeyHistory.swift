@@ -1,5 +1,3 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// The MVCC store: all versions of all keys since the last compaction.

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The keys that a request names by `key` and `range_end`.
 struct KeyRange: Sendable {

@@ -1,5 +1,3 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// One version of one key: what a put wrote, or the tombstone that a deletion left.
@@ -65,7 +63,7 @@ final class KeyVersion: Sendable {
         )
     }
 
-    var byteCount: Int { key.count + value.byteCount + Limits.versionOverheadBytes }
+    var byteCount: Int { key.count + value.byteCount + KeyspaceLimits.versionOverheadBytes }
 }
 
 extension KeyVersion: TreeValue {

@@ -1,6 +1,3 @@
-public import MartletAccess
-internal import MartletBytes
-public import MartletKeyspaceModel
 public import MartletModel
 
 /// Enforces etcd's authorization rules; denials throw `KeyspaceError.access`.

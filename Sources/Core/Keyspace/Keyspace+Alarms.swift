@@ -1,4 +1,4 @@
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// Implements etcd's alarms.
 ///
@@ -13,7 +13,7 @@ extension Keyspace {
         case .get: response.alarms = alarms.members(of: request.alarm)
         case .activate:
             guard Self.isAlarm(request.alarm) else { break }
-            guard alarms.contains(member) || alarms.members.count < Limits.alarmsMax else {
+            guard alarms.contains(member) || alarms.members.count < KeyspaceLimits.alarmsMax else {
                 throw .tooManyAlarms
             }
             alarms.insert(member)
@@ -56,7 +56,7 @@ extension Keyspace {
 
     /// Takes the alarms of a snapshot.
     public mutating func restore(_ members: [AlarmMember]) throws(KeyspaceError) {
-        guard members.count <= Limits.alarmsMax else { throw .malformedSnapshot }
+        guard members.count <= KeyspaceLimits.alarmsMax else { throw .malformedSnapshot }
         for member in members {
             guard Self.isAlarm(member.alarm), !alarms.contains(member) else {
                 throw .malformedSnapshot

@@ -1,5 +1,3 @@
-public import MartletBytes
-public import MartletKeyspaceModel
 public import MartletModel
 
 extension Keyspace {

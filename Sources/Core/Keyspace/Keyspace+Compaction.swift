@@ -1,4 +1,3 @@
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Compacts history.
@@ -18,7 +17,7 @@ extension Keyspace {
         sweepPosition = min(sweepPosition, ChangePosition(revision: compactRevision))
         compactRevision = Revision(request.revision)
         timeline.compact(to: compactRevision)
-        sweep(limit: Limits.changesSweptByCompactionMax)
+        sweep(limit: KeyspaceLimits.changesSweptByCompactionMax)
         return CompactionResponse(header: header)
     }
 
@@ -54,7 +53,9 @@ extension Keyspace {
 
     /// Keeps the sweep ahead of commands that write many versions.
     mutating func sweep(afterAdding versionCount: Int) {
-        let rest = versionCount * Limits.changesSweptPerVersion - Limits.changesSweptByCommandMin
+        let rest =
+            versionCount * KeyspaceLimits.changesSweptPerVersion
+            - KeyspaceLimits.changesSweptByCommandMin
         if rest > 0 { sweep(limit: rest) }
     }
 

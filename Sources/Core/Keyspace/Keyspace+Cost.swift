@@ -1,13 +1,12 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// About how many bytes a request would add, as etcd counts them for its quota.
 extension Keyspace {
     public static func cost(of request: PutRequest) -> Int {
-        Limits.putCostBytes + request.key.count + request.value.count
+        KeyspaceLimits.putCostBytes + request.key.count + request.value.count
     }
 
-    public static func cost(of request: LeaseGrantRequest) -> Int { Limits.leaseCostBytes }
+    public static func cost(of request: LeaseGrantRequest) -> Int { KeyspaceLimits.leaseCostBytes }
 
     /// Returns the cost of the more expensive branch.
     ///

@@ -1,6 +1,3 @@
-internal import MartletAccess
-internal import MartletBytes
-internal import MartletKeyspaceModel
 public import MartletModel
 
 /// Implements etcd's HashKV, with identical results for identical histories.

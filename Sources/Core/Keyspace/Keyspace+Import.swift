@@ -1,7 +1,4 @@
-internal import MartletAccess
-internal import MartletBytes
-public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 
 /// The last import into a keyspace.
 public indirect enum KeyspaceImportState: Sendable {
@@ -73,8 +70,8 @@ extension Keyspace {
     /// About how many bytes a step would add to `byteCount`.
     public static func cost(of request: ImportKeyspaceRequest) -> Int {
         let chunk = request.addedItems
-        return chunk.versions.reduce(chunk.leases.count * Limits.leaseOverheadBytes) {
-            $0 + $1.key.count + $1.value.count + Limits.versionOverheadBytes
+        return chunk.versions.reduce(chunk.leases.count * KeyspaceLimits.leaseOverheadBytes) {
+            $0 + $1.key.count + $1.value.count + KeyspaceLimits.versionOverheadBytes
         }
     }
 

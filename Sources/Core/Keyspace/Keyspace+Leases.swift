@@ -1,5 +1,3 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
 public import MartletModel
 
 /// Implements leases.
@@ -14,9 +12,9 @@ extension Keyspace {
         let id = LeaseID(request.id)
         // The front generates missing IDs, because applying must be deterministic.
         guard id != .none else { throw .leaseNotFound }
-        guard request.ttl <= Limits.leaseTTLSecondsMax else { throw .leaseTTLTooLarge }
+        guard request.ttl <= KeyspaceLimits.leaseTTLSecondsMax else { throw .leaseTTLTooLarge }
         guard !leaseTable.contains(id) else { throw .leaseExists }
-        let timeToLive = max(request.ttl, Limits.leaseTTLSecondsMin)
+        let timeToLive = max(request.ttl, KeyspaceLimits.leaseTTLSecondsMin)
         let deadline = time.adding(seconds: timeToLive)
         leaseTable.add(id, Lease(timeToLive: timeToLive, deadline: deadline))
         return LeaseGrantResponse(header: header, id: request.id, ttl: timeToLive)

@@ -1,5 +1,4 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
+public import MartletModel
 
 // `martlet mirror` writes to a keyspace with ordinary transactions, so that etcd can be its target too. They
 // start by putting or deleting its checkpoint, and the keyspace is read-only while that key exists.

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletModel
 
 /// Exports and restores snapshot records in history order.
@@ -95,7 +94,7 @@ extension Keyspace {
         leases: [LeaseRecord]
     ) throws(KeyspaceError) {
         self.init()
-        let numbers = Revision.initial...Revision(Limits.snapshotNumberMax)
+        let numbers = Revision.initial...Revision(KeyspaceLimits.snapshotNumberMax)
         guard numbers.contains(header.revision), header.compactRevision <= header.revision else {
             throw .malformedSnapshot
         }

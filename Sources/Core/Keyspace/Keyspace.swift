@@ -1,5 +1,3 @@
-public import MartletAccess
-internal import MartletKeyspaceModel
 public import MartletModel
 
 // Keyspace implements etcd's data model as a pure state machine.
@@ -82,7 +80,7 @@ public struct Keyspace: Sendable {
         returnsValues: Bool = true
     ) -> Result<KeyspaceResponse, KeyspaceError> {
         self.time = max(self.time, time)
-        if isCompacting { sweep(limit: Limits.changesSweptByCommandMin) }
+        if isCompacting { sweep(limit: KeyspaceLimits.changesSweptByCommandMin) }
         let versionCount = history.log.count
         defer { sweep(afterAdding: history.log.count - versionCount) }
         do throws(KeyspaceError) {

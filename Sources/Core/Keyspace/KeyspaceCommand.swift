@@ -1,4 +1,3 @@
-public import MartletKeyspaceModel
 public import MartletModel
 
 /// A command in a keyspace's Raft log.

@@ -1,5 +1,3 @@
-public import MartletAccess
-
 /// The reason why a request was rejected; etcd clients match errors by message.
 public enum KeyspaceError: Error, Sendable, Equatable {
     /// A request without a key.
@@ -42,7 +40,7 @@ public enum KeyspaceError: Error, Sendable, Equatable {
     /// The keyspace is the target of a mirror, and has not been promoted.
     case readOnly
 
-    /// `Limits.alarmsMax` alarms are active; disarm some.
+    /// `KeyspaceLimits.alarmsMax` alarms are active; disarm some.
     case tooManyAlarms
 
     /// Permission was denied, or a change to users or roles is invalid.

@@ -1,4 +1,4 @@
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// A command's result; its headers contain only the revision.
 public enum KeyspaceResponse: Sendable, Equatable {

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletModel
 
 /// A lease and its attached keys, which are deleted when it ends.

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletModel
 
 /// All leases, by identifier and by deadline.
@@ -16,7 +15,7 @@ struct LeaseTable: Sendable {
         precondition(id != .none, "lease ID zero is reserved")
         leases.set(id, to: lease)
         expiries.set(LeaseExpiry(deadline: lease.deadline, id: id), to: Membership())
-        byteCount += Limits.leaseOverheadBytes
+        byteCount += KeyspaceLimits.leaseOverheadBytes
     }
 
     /// Changes a lease's TTL, or adds a lease whose clock has not started.
@@ -28,7 +27,7 @@ struct LeaseTable: Sendable {
     mutating func remove(_ id: LeaseID) -> Lease? {
         guard let lease = leases.remove(id) else { return nil }
         expiries.remove(LeaseExpiry(deadline: lease.deadline, id: id))
-        byteCount -= Limits.leaseOverheadBytes
+        byteCount -= KeyspaceLimits.leaseOverheadBytes
         return lease
     }
 

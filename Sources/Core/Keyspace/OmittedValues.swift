@@ -1,6 +1,4 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 
 /// The evicted values that a delivery's events leave empty, because they are too many to load at once.
 ///

@@ -1,6 +1,3 @@
-internal import MartletAccess
-internal import MartletBytes
-public import MartletKeyspaceModel
 public import MartletModel
 
 /// A keyspace that is being assembled from an untrusted snapshot.
@@ -103,7 +100,9 @@ public struct PendingImport: Sendable {
 }
 
 extension ImportedLease {
-    var boundedTTL: Int64 { min(max(ttl, Limits.leaseTTLSecondsMin), Limits.leaseTTLSecondsMax) }
+    var boundedTTL: Int64 {
+        min(max(ttl, KeyspaceLimits.leaseTTLSecondsMin), KeyspaceLimits.leaseTTLSecondsMax)
+    }
 }
 
 extension SnapshotRecord {
@@ -135,7 +134,7 @@ extension Keyspace {
         }
         for version in orphans {
             if !leaseTable.contains(version.lease) {
-                let lease = Lease(timeToLive: Limits.leaseTTLSecondsMax, deadline: .zero)
+                let lease = Lease(timeToLive: KeyspaceLimits.leaseTTLSecondsMax, deadline: .zero)
                 leaseTable.add(version.lease, lease)
             }
             leaseTable.attach(version.key, to: version.lease)

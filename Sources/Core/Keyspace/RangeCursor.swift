@@ -1,6 +1,4 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 
 /// Reads a range incrementally from an O(1) copy of the keyspace.
 ///

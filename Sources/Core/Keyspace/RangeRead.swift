@@ -1,6 +1,4 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 
 extension Keyspace {
     /// Serves a range with all of etcd's options, at the latest revision or an older one.
@@ -146,7 +144,7 @@ extension Keyspace {
         if isLatest {
             count = Int64(history.newest.liveCount(in: range))
             guard budget.allows(min(limit, Int(count))) else { return count }
-            versions.reserveCapacity(min(limit, Int(count), Limits.versionsReservedMax))
+            versions.reserveCapacity(min(limit, Int(count), KeyspaceLimits.versionsReservedMax))
         }
         visit(range, at: revision, seeing: visible, &budget) { version in
             if versions.count < limit { versions.append(version) }

@@ -1,5 +1,4 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// etcd's stateless request validation.
 extension Keyspace {

@@ -1,6 +1,3 @@
-internal import MartletAccess
-internal import MartletBytes
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Checks the permissions that a request's operations require.

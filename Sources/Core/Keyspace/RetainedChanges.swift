@@ -35,7 +35,7 @@ public struct RetainedChanges: Sendable {
         for var change in (changes + added).reversed() where change.revision <= end {
             for index in change.events.indices where byteCount <= WatchLimits.retainedBytesMax {
                 change.events[index].previous = keyspace.version(before: change.events[index])
-                byteCount += Limits.versionOverheadBytes + change.events[index].byteCount
+                byteCount += KeyspaceLimits.versionOverheadBytes + change.events[index].byteCount
             }
             guard byteCount <= WatchLimits.retainedBytesMax else {
                 first = change.revision.next

@@ -1,6 +1,3 @@
-internal import MartletAccess
-internal import MartletBytes
-public import MartletKeyspaceModel
 public import MartletModel
 
 // A revert undoes the changes to a range between two revisions, in one new revision (docs/design/keyspace.md).
@@ -122,7 +119,7 @@ private struct RevertPlan {
             Self.count(newest, in: &response.overwritten)
         }
         let valueBytes = old.value.byteCount
-        response.cost += Int64(Limits.putCostBytes + old.key.count + valueBytes)
+        response.cost += Int64(KeyspaceLimits.putCostBytes + old.key.count + valueBytes)
         if history.residency.isEvictable(byteCount: valueBytes) {
             response.fileBytes += Int64(valueBytes)
         }
@@ -131,7 +128,7 @@ private struct RevertPlan {
     private static func count(_ version: KeyVersion, in sample: inout KeySample?) {
         var keys = sample.take() ?? KeySample()
         keys.count += 1
-        if keys.first.count < Limits.sampledKeysMax { keys.first.append(version.key) }
+        if keys.first.count < KeyspaceLimits.sampledKeysMax { keys.first.append(version.key) }
         sample = keys
     }
 

@@ -1,6 +1,4 @@
-public import MartletBytes
-public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 
 /// The state of a mirror that keeps its source's revisions, which therefore cannot be in a key.
 public struct RevisionMirror: Sendable, Equatable {

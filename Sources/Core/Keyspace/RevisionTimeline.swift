@@ -1,4 +1,3 @@
-internal import MartletKeyspaceModel
 public import MartletModel
 
 /// A leader's reading of its wall clock, which dates the writes of its term.
@@ -60,14 +59,14 @@ public struct RevisionTimeline: Sendable, Equatable {
 
     /// How far a time of this age may be rounded down.
     static func precision(atAge age: Int64) -> Int64 {
-        max(Limits.timePrecisionMilliseconds, age / Limits.agePerTimePrecision)
+        max(KeyspaceLimits.timePrecisionMilliseconds, age / KeyspaceLimits.agePerTimePrecision)
     }
 
     /// Dates a write, unless its term has had no reading yet.
     mutating func add(_ revision: Revision, at time: GroupTime, in term: Term) {
         guard let clock, clock.term == term, let last = spans.last else { return }
         let now = max(last.end, time.number + clock.offset)
-        if now - last.start < Limits.timeSpanMilliseconds {
+        if now - last.start < KeyspaceLimits.timeSpanMilliseconds {
             spans[spans.count - 1] = Span(revision: revision, start: last.start, end: now)
         } else {
             append(revision, from: now, to: now)
@@ -78,7 +77,7 @@ public struct RevisionTimeline: Sendable, Equatable {
     mutating func apply(_ reading: ClockReading, at time: GroupTime, current: Revision) {
         clock = reading.clock
         // If the clock went back, the times that it will repeat are ambiguous.
-        let horizon = reading.seen.upperBound + Limits.timePrecisionMilliseconds
+        let horizon = reading.seen.upperBound + KeyspaceLimits.timePrecisionMilliseconds
         spans.removeAll { $0.revision > reading.revision || $0.end > horizon }
         append(reading.revision, from: 0, to: reading.seen.lowerBound)
         append(current, from: reading.seen.upperBound, to: time.number + reading.clock.offset)
@@ -118,7 +117,7 @@ public struct RevisionTimeline: Sendable, Equatable {
         guard revision > spans.last?.revision ?? .zero else { return }
         let start = max(start, spans.last?.end ?? 0)
         spans.append(Span(revision: revision, start: start, end: max(start, end)))
-        if spans.count > Limits.timeSpansMax { thin(at: max(start, end)) }
+        if spans.count > KeyspaceLimits.timeSpansMax { thin(at: max(start, end)) }
     }
 
     /// Merges neighbours as far as their age allows, and frees at least an eighth of the spans.
@@ -132,7 +131,7 @@ public struct RevisionTimeline: Sendable, Equatable {
             }
             merged.append(span)
         }
-        spans = merged.suffix(Limits.timeSpansMax / 8 * 7)
+        spans = merged.suffix(KeyspaceLimits.timeSpansMax / 8 * 7)
     }
 
     /// A binary search, which returns the count if no span matches.

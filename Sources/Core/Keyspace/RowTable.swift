@@ -1,5 +1,3 @@
-public import MartletBytes
-internal import MartletKeyspaceModel
 public import MartletModel
 
 /// A live key of a keyspace, whose value may be evicted.

@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// One version of one key in a snapshot.
@@ -47,11 +46,11 @@ extension SnapshotRecord {
 
     var isPlausible: Bool {
         guard position.revision > .zero, !key.isEmpty,
-            (0..<Limits.changesPerRevisionMax).contains(position.sub)
+            (0..<KeyspaceLimits.changesPerRevisionMax).contains(position.sub)
         else { return false }
         guard !isTombstone else { return true }
         return createRevision > .zero && createRevision <= position.revision
-            && (1...Limits.snapshotNumberMax).contains(version)
+            && (1...KeyspaceLimits.snapshotNumberMax).contains(version)
     }
 
     /// Builds the stored version, copying the value out of the snapshot chunk.

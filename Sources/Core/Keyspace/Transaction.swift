@@ -1,6 +1,3 @@
-internal import MartletAccess
-internal import MartletBytes
-public import MartletKeyspaceModel
 public import MartletModel
 
 /// Runs transactions atomically in three passes.
@@ -102,7 +99,7 @@ extension Keyspace {
         choice += 1
         let operations = succeeded ? request.success : request.failure
         // Evicting a value frees nothing while another version shares its buffer.
-        let sharingMax = valueLayout == nil ? Limits.writesSharingBytesMax : 1
+        let sharingMax = valueLayout == nil ? KeyspaceLimits.writesSharingBytesMax : 1
         writes.isCopyingBytes = writes.isCopyingBytes || operations.count > sharingMax
         // A nested transaction's header is there and empty; the outermost gets its revision last.
         var response = TxnResponse(header: ResponseHeader(), succeeded: succeeded)

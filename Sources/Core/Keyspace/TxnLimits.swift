@@ -1,4 +1,4 @@
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// How many operations a transaction may have.
 ///
@@ -12,13 +12,13 @@ public struct TxnLimits: Sendable, Equatable {
     public let total: Int
 
     /// The default, which nodes below feature level 6 also enforce when they apply a transaction.
-    public static let standard = TxnLimits(perList: Limits.operationsDefault)
+    public static let standard = TxnLimits(perList: KeyspaceLimits.operationsDefault)
 
     static let unlimited = TxnLimits(perList: .max, total: .max)
 
     /// The limits for etcd's `--max-txn-ops`; the total leaves room for two full branches.
     public init(perList: Int) {
-        self.init(perList: perList, total: max(Limits.operationsTotalMin, 2 * perList))
+        self.init(perList: perList, total: max(KeyspaceLimits.operationsTotalMin, 2 * perList))
     }
 
     private init(perList: Int, total: Int) {

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletModel
 
 /// A buffered CRC-32C over versions as etcd stores them: a revision's bytes, then protobuf.
@@ -11,7 +10,7 @@ struct VersionDigest {
 
     mutating func add(_ version: KeyVersion) {
         encode(version)
-        if gathered.count >= Limits.hashedAtOnceBytes { flush() }
+        if gathered.count >= KeyspaceLimits.hashedAtOnceBytes { flush() }
     }
 
     mutating func finish() -> UInt32 {

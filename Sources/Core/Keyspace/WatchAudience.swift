@@ -1,4 +1,3 @@
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// The live watches that share a range and options.

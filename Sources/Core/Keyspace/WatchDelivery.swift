@@ -1,4 +1,4 @@
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// The front's identifier for a stream, which multiplexes watches.
 public struct WatchStreamID: Sendable, Hashable {

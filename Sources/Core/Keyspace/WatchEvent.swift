@@ -1,5 +1,3 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// An event whose values may be evicted, so that it can be matched and measured without a read.

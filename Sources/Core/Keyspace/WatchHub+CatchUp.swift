@@ -1,5 +1,4 @@
 internal import DequeModule
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Serves lagging watches round-robin.

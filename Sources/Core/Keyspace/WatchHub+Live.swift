@@ -1,4 +1,3 @@
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 extension WatchHub {

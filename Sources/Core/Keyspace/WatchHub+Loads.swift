@@ -1,5 +1,4 @@
 internal import DequeModule
-internal import MartletKeyspaceModel
 public import MartletModel
 
 /// Has evicted values read off the shard.

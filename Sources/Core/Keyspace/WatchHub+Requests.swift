@@ -1,6 +1,4 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 
 extension WatchHub {
     /// Creates a watch and returns its response, plus a cancellation if its start is compacted.

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The values that a `WatchHub` waits for, which its owner reads off the shard.
 public struct WatchLoad: Sendable {

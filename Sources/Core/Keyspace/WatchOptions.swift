@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A watch's event filters and `prev_kv` flag.
 struct WatchOptions: OptionSet, Sendable, Hashable {

@@ -1,5 +1,3 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// A span of history, with at least the changes that its watches need.

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 struct WatchRange: Sendable, Hashable {
     let lower: ByteSlice

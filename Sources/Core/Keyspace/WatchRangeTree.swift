@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Ranges of keys, and which of them hold a given key: an interval tree.
 ///

@@ -1,4 +1,4 @@
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// What another replica's hub needs to continue a stream without a gap or a repeated event.
 public struct WatchStreamState: Sendable {

@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// One entry of a group's Raft log.

@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 // Leader state and proposals.
 extension Raft {

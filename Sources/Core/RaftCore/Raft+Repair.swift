@@ -1,4 +1,3 @@
-internal import MartletBytes
 public import MartletModel
 
 // The damaged replica's side; `RepairState` explains the protocol.

@@ -1,4 +1,3 @@
-internal import MartletBytes
 public import MartletModel
 
 /// The Raft state machine of one replica, as a deterministic value without a clock or I/O.

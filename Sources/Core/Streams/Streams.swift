@@ -1,5 +1,5 @@
 // Every user of a partition also handles its batches.
-@_exported public import MartletRecords
+@_exported public import MartletModel
 
 // Streams implements Kafka partitions as pure state machines.
 //

@@ -1,7 +1,6 @@
 public import MartletController
 public import MartletKeyspace
-public import MartletPartitionService
-public import MartletReplication
+public import MartletStorage
 
 /// The answer to a request.
 public struct Completion: Sendable {

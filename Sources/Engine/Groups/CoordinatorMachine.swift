@@ -1,7 +1,6 @@
-internal import MartletBytes
-public import MartletCoordinators
 internal import MartletModel
-public import MartletReplication
+public import MartletStorage
+public import MartletStreams
 
 extension CommandKind {
     /// A `CoordinatorCommand`.

@@ -1,11 +1,7 @@
-internal import MartletBytes
-internal import MartletControlPlane
 internal import MartletController
 internal import MartletKeyspace
-internal import MartletKeyspaceService
 internal import MartletModel
-internal import MartletPartitionService
-internal import MartletReplication
+internal import MartletStorage
 
 /// Collects the output of all components of a shard until the end of the turn.
 final class EffectBuffer {
@@ -29,7 +25,7 @@ extension EffectBuffer: ReplicationOutput {
 
     func submit(_ job: JournalJob) { effects.journalJobs.append(job) }
 
-    func submit(_ request: SnapshotRequest) {
+    func submit(_ request: GroupSnapshotRequest) {
         switch request {
         case .save(let group, let metadata, let snapshot):
             submit(snapshotJob: .save(group, metadata, SnapshotSource(snapshot)))

@@ -1,9 +1,6 @@
-internal import MartletControlPlane
 internal import MartletController
-internal import MartletKeyspaceService
 internal import MartletModel
-internal import MartletPartitionService
-internal import MartletReplication
+internal import MartletStorage
 
 /// Creates the state machine for each type of group.
 struct MachineFactory {

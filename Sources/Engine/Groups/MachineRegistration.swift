@@ -1,6 +1,6 @@
 public import MartletController
 public import MartletModel
-public import MartletReplication
+public import MartletStorage
 
 /// Adds a type of state machine to every node, as one more Raft group on the home shard.
 ///

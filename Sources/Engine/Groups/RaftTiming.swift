@@ -1,5 +1,5 @@
 internal import MartletRaftCore
-internal import MartletReplication
+internal import MartletStorage
 
 /// `--heartbeat-interval` and `--election-timeout` in ticks.
 ///

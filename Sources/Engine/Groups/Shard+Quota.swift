@@ -1,4 +1,3 @@
-internal import MartletKeyspaceService
 public import MartletModel
 
 extension Shard {

@@ -1,8 +1,7 @@
-internal import MartletControlPlane
 internal import MartletController
 public import MartletModel
 internal import MartletRaftCore
-public import MartletReplication
+public import MartletStorage
 
 /// The pauses of a shard after which it has asked the home shard for current metadata, and has been answered.
 struct PauseCheck {

@@ -1,10 +1,7 @@
-public import MartletControlPlane
 public import MartletController
 public import MartletModel
-public import MartletPartitionService
 internal import MartletRaftCore
-public import MartletReplication
-internal import MartletSegments
+public import MartletStorage
 public import MartletStreams
 
 /// How current a replica's data is.

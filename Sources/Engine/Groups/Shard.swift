@@ -1,14 +1,9 @@
-public import MartletBytes
-public import MartletControlPlane
 public import MartletController
-public import MartletCoordinators
-internal import MartletJournal
-public import MartletKeyspaceService
 public import MartletModel
-public import MartletPartitionService
 internal import MartletPeerWire
 internal import MartletRaftCore
-public import MartletReplication
+public import MartletStorage
+public import MartletStreams
 
 /// The Raft groups of one core: the replication engine, the control plane and the services, put together.
 ///

@@ -1,9 +1,6 @@
-public import MartletBytes
-public import MartletControlPlane
 public import MartletKeyspace
 public import MartletModel
-public import MartletPartitionService
-public import MartletReplication
+public import MartletStorage
 
 /// What a turn of a shard wants done.
 ///

@@ -1,7 +1,5 @@
 public import MartletController
-public import MartletKeyspaceService
-public import MartletPartitionService
-public import MartletReplication
+public import MartletStorage
 
 /// What an operator or the simulator may tune.
 ///
@@ -17,10 +15,10 @@ public struct ShardSettings: Sendable {
     public var level = FeatureLevel.newest
 
     /// Bytes of snapshots that leave this node in a second, for all followers together.
-    public var snapshotBytesPerSecond = Limits.snapshotBytesPerSecond
+    public var snapshotBytesPerSecond = ShardLimits.snapshotBytesPerSecond
 
     /// What all partitions together may have of their records in memory.
-    public var recordMemoryBytes = Limits.recordMemoryBytes
+    public var recordMemoryBytes = ShardLimits.recordMemoryBytes
 
     /// See `PartitionStateMemory`; only for a node whose `NodeResources` are made from these settings.
     public var partitionStateBytes = Int.max
@@ -36,7 +34,7 @@ public struct ShardSettings: Sendable {
     public var groupsDeletedTogether = 16
 
     /// Bytes of cold data that are read again in a second, to find silent corruption; zero: none.
-    public var scrubBytesPerSecond = Limits.scrubBytesPerSecond
+    public var scrubBytesPerSecond = ShardLimits.scrubBytesPerSecond
 
     /// How long the scrubber rests once it has been through everything.
     public var scrubPauseTicks = 200

@@ -1,8 +1,6 @@
-internal import MartletControlPlane
 internal import MartletController
-internal import MartletKeyspaceService
 public import MartletModel
-internal import MartletReplication
+internal import MartletStorage
 
 /// What keeps a node from serving the control group and the `default` keyspace, in the order of a start.
 public enum StartupWait: Sendable, Equatable {

@@ -1,5 +1,5 @@
+public import MartletHost
 public import MartletResources
-public import MartletUserInput
 
 /// The state of a backup or restore that runs in a node, as the admin API shows it.
 public struct BackupJob: Codable, Sendable {

@@ -1,4 +1,4 @@
-public import MartletUserInput
+public import MartletHost
 
 extension CLIError {
     public static let jobCancelled = CLIError(

@@ -1,5 +1,5 @@
 internal import MartletClientCore
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension MirrorReport {
     /// Reads the source's ends and groups again after a promotion, which cannot stop the source's clients.

@@ -36,7 +36,7 @@ extension MirrorSettings {
     var storedSelection: (topics: NameFilter?, keyspaces: [String]?)? {
         let rules = keyspaces.map(\.text)
         let byteCount = (topics?.byteCount ?? 0) + NameFilter(rules).byteCount
-        guard byteCount <= Limits.storedSelectionBytesMax else { return nil }
+        guard byteCount <= MirrorLimits.storedSelectionBytesMax else { return nil }
         return (topics, rules.isEmpty ? nil : rules)
     }
 }

@@ -1,11 +1,10 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
+internal import MartletHost
 internal import MartletKafkaWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletResources
-internal import MartletUserInput
 
 /// Finds the state of the source that the target lacks and that no mirror will bring.
 struct Omissions {
@@ -156,7 +155,9 @@ struct Omissions {
         let own: [MirrorReport.Copy] = copies.filter {
             $0.kind == .keyspace && $0.isPromotable && !KeyspaceName.isSystem($0.name)
         }
-        let lacking: [[String]] = try await own.concurrentMap(limit: Limits.concurrentCallsMax) {
+        let lacking: [[String]] = try await own.concurrentMap(
+            limit: MirrorLimits.concurrentCallsMax
+        ) {
             copy in
             let wanted: Set<String> = try await source.withEtcd(keyspace: copy.sourceName) {
                 try await $0.usersAndRoles()
@@ -226,7 +227,7 @@ struct Omissions {
             return found
         }
         let keyspaces: [MirrorMonitor.Subject?] = try await copies.filter { $0.kind == .keyspace }
-            .concurrentMap(limit: Limits.concurrentCallsMax) { [settings] copy in
+            .concurrentMap(limit: MirrorLimits.concurrentCallsMax) { [settings] copy in
                 do {
                     let name: String = copy.sourceName ?? copy.name
                     _ = try await settings.reader(
@@ -345,7 +346,7 @@ extension KafkaCluster {
     fileprivate func ownSettings(of groups: [String]) async throws -> Set<String> {
         let groupSource: Int8 = 8
         var found: Set<String> = []
-        for names in groups.chunks(of: Limits.itemsPerRequestMax) {
+        for names in groups.chunks(of: MirrorLimits.itemsPerRequestMax) {
             let resources: [DescribeConfigsRequest.Resource] = names.map {
                 .init(resourceType: Self.groupResource, resourceName: $0, configurationKeys: nil)
             }

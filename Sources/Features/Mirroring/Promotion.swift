@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletResources
 
 /// Makes copies writable and fences their mirror.
@@ -43,7 +43,7 @@ public struct Promotion {
                         "a group's lag may include the skipped offsets until it reads: \(explain(error))"
                     )
                 }
-                return try await topics.concurrentMap(limit: Limits.concurrentCallsMax) {
+                return try await topics.concurrentMap(limit: MirrorLimits.concurrentCallsMax) {
                     try await Self.promote(
                         topic: $0,
                         keepsAll: kept.contains($0.name),

@@ -1,7 +1,7 @@
 internal import MartletController
+internal import MartletHost
 internal import MartletModel
 public import MartletResources
-internal import MartletUserInput
 
 extension MirrorReport {
     /// What a promotion would lose: one risk for each kind of difference and each omission.

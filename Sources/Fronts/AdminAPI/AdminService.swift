@@ -1,9 +1,7 @@
 public import Hummingbird
-public import MartletAPIKit
-public import MartletBackupService
-public import MartletHTTPFront
-public import MartletSchemaRegistry
-public import MartletSessions
+public import MartletNodeRuntime
+public import MartletOperations
+public import MartletServices
 
 /// The admin API under `/api/v1`, as its `OpenAPIDocument` describes it.
 ///

@@ -1,5 +1,5 @@
 internal import MartletController
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Grants one shard's claims on the node's buffers, in the order of their arrival for each holder.
 ///

@@ -1,13 +1,10 @@
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
 public import MartletGroups
 public import MartletModel
-public import MartletSessions
-internal import MartletSystemKeyspaces
-public import MartletTelemetry
+public import MartletNodeRuntime
+internal import MartletOperations
 internal import Synchronization
 
 /// The cache on one shard: its connections, and on the home shard the node's part in the cluster.

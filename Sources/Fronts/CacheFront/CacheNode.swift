@@ -1,14 +1,11 @@
-internal import MartletAdministration
-internal import MartletBytes
-internal import MartletCacheScripts
 public import MartletCacheStore
 internal import MartletController
 public import MartletEnvironment
+internal import MartletFormats
 public import MartletGroups
 public import MartletModel
-internal import MartletRESPWire
-public import MartletSessions
-public import MartletSystemKeyspaces
+public import MartletNodeRuntime
+public import MartletOperations
 internal import Synchronization
 
 /// A reading of both clocks.

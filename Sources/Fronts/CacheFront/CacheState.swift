@@ -1,5 +1,3 @@
-internal import MartletBytes
-internal import MartletCacheScripts
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletModel

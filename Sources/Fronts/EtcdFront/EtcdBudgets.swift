@@ -1,6 +1,6 @@
 internal import MartletController
 internal import MartletGroups
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The node-wide limits of the etcd front; all fronts of a node must share one instance.
 public final class EtcdBudgets: Sendable {

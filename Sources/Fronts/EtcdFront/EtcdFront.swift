@@ -1,8 +1,7 @@
 public import MartletGroups
 internal import MartletKeyspace
 public import MartletModel
-public import MartletSessions
-public import MartletTelemetry
+public import MartletNodeRuntime
 
 // EtcdFront serves the etcd v3 API. A node has one instance per shard, and it keeps no durable state.
 //

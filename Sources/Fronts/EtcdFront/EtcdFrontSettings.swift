@@ -1,6 +1,6 @@
 internal import MartletCryptography
+public import MartletEtcdWire
 public import MartletGroups
-public import MartletHTTP2Wire
 public import MartletModel
 
 /// What an operator may tune.

@@ -1,2 +1,2 @@
 // The handlers translate requests into these operations.
-@_exported public import MartletAdministration
+@_exported public import MartletOperations

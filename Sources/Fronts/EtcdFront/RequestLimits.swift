@@ -1,6 +1,6 @@
-internal import MartletAdministration
 internal import MartletController
 public import MartletKeyspace
+internal import MartletOperations
 
 /// The size of the requests that a node admits, and the buffer limits that follow from it.
 ///

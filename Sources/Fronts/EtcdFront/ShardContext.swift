@@ -2,12 +2,9 @@ internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletHTTP2Wire
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 
 /// The values of `Waiter.client` and `WatchStreamID.client` that belong to this front.
 enum WaiterClient {

@@ -1,5 +1,5 @@
 internal import MartletKafkaWire
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 
 /// The latency and errors of one shard's Kafka requests, by API.
 struct APICounters {

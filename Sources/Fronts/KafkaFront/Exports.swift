@@ -1,2 +1,2 @@
 // Topic settings and administrative errors are used throughout the front.
-@_exported public import MartletAdministration
+@_exported public import MartletOperations

@@ -1,13 +1,8 @@
-public import MartletAdministration
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
 public import MartletGroups
 public import MartletModel
-public import MartletNodeClient
-public import MartletSessions
-public import MartletTelemetry
-public import MartletTiering
+public import MartletNodeRuntime
+public import MartletOperations
 
 /// The Kafka protocol on one shard.
 ///

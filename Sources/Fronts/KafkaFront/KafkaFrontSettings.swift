@@ -1,6 +1,6 @@
 internal import MartletController
-public import MartletCoordinators
 public import MartletGroups
+public import MartletStreams
 
 /// The settings of a node's Kafka fronts; every limit applies to all its shards together.
 public struct KafkaFrontSettings: Sendable {

@@ -1,8 +1,6 @@
 internal import MartletGroups
-public import MartletSessions
+public import MartletNodeRuntime
 internal import Synchronization
-public import MartletTelemetry
-public import MartletTiering
 
 /// The state that the Kafka fronts of one node share across their threads.
 public final class KafkaNodeState: Sendable {

@@ -1,2 +1,2 @@
 // The settings are made of these types.
-@_exported public import MartletUserInput
+@_exported public import MartletHost

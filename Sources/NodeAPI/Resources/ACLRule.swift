@@ -1,7 +1,6 @@
 internal import MartletController
-internal import MartletJSON
-public import MartletKeyspaceModel
-internal import MartletUserInput
+internal import MartletHost
+public import MartletModel
 
 /// One ACL of a tenant.
 public struct ACLRule: DeclaredResource, Hashable, CustomStringConvertible {

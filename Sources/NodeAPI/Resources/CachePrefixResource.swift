@@ -1,6 +1,5 @@
 internal import MartletController
-internal import MartletJSON
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// A cache prefix's mode and settings.
 public struct CachePrefixResource: DeclaredResource, Equatable {

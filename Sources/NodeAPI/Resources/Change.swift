@@ -1,4 +1,4 @@
-internal import MartletUserInput
+internal import MartletHost
 
 /// One step from a cluster's state towards a manifest's, as it is shown to the user.
 public struct Change: Codable, Sendable, Equatable {

@@ -1,6 +1,6 @@
 internal import MartletController
-public import MartletKeyspaceModel
-internal import MartletUserInput
+internal import MartletHost
+public import MartletModel
 
 /// Whether deleting a topic, keyspace or tenant can be undone.
 public enum Recoverability: Sendable, Equatable {

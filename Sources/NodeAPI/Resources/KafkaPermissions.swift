@@ -1,7 +1,7 @@
-internal import MartletBytes
 public import MartletClientCore
 public import MartletController
 internal import MartletKafkaWire
+internal import MartletModel
 
 extension KafkaCluster {
     public var permissions: KafkaPermissions { KafkaPermissions(cluster: self) }

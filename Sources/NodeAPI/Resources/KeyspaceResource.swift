@@ -1,6 +1,5 @@
 internal import MartletController
-internal import MartletJSON
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// A keyspace and its placement policy.
 public struct KeyspaceResource: DeclaredResource, Equatable {

@@ -1,6 +1,6 @@
 internal import MartletController
-public import MartletKeyspaceModel
-internal import MartletUserInput
+internal import MartletHost
+public import MartletModel
 
 // The plans of operations that discard tenants, logins or permissions.
 extension LossPlan {

@@ -1,8 +1,7 @@
-internal import MartletBytes
 public import MartletClientCore
 internal import MartletController
 internal import MartletKafkaWire
-public import MartletKeyspaceModel
+public import MartletModel
 
 extension LossPlan {
     /// The plan of restoring an item from the trash.

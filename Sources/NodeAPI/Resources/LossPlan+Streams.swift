@@ -1,6 +1,6 @@
 public import MartletClientCore
-public import MartletKeyspaceModel
-internal import MartletUserInput
+internal import MartletHost
+public import MartletModel
 
 // The plans of operations that discard the progress of consumers, or expired records.
 extension LossPlan {

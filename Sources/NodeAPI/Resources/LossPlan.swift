@@ -1,4 +1,4 @@
-internal import MartletUserInput
+internal import MartletHost
 
 /// What an irreversible operation would discard, and what could not be checked.
 ///

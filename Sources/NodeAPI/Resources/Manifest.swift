@@ -1,6 +1,6 @@
 internal import MartletController
-internal import MartletJSON
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletModel
 
 /// The desired state of some of a cluster's resources.
 ///

@@ -1,7 +1,7 @@
 internal import FoundationEssentials
 public import MartletClientCore
+internal import MartletHost
 internal import MartletKafkaWire
-internal import MartletUserInput
 
 /// The new offsets of a consumer group or a queue in one topic, and the records that they skip.
 public struct OffsetReset: Sendable {

@@ -1,9 +1,7 @@
-internal import MartletBytes
 public import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletJSON
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// The prefixes of durable partitions, of which the cluster's metadata has only the IDs.
 public struct PrefixNames: Sendable {

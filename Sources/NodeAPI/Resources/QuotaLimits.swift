@@ -1,5 +1,5 @@
 internal import MartletController
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// Limits by the names of their quotas; rates are per second, and sizes are in bytes.
 public typealias QuotaLimits = [String: UInt64]

@@ -1,6 +1,6 @@
 public import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension KeyspaceAPI {
     /// Asks the cluster what the removal of a member would lose; the cluster checks again when it removes.

@@ -1,7 +1,7 @@
 public import MartletClientCore
 internal import MartletController
+internal import MartletHost
 public import MartletKafkaWire
-internal import MartletUserInput
 
 /// Decides which settings changes delete records, for the CLI, the console, the operator and the provider.
 ///

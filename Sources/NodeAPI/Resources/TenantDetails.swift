@@ -1,5 +1,4 @@
-internal import MartletJSON
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// A tenant as the admin API shows it.
 public struct TenantDetails: Codable, Sendable, Equatable {

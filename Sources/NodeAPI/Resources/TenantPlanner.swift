@@ -1,8 +1,7 @@
 internal import MartletClientCore
 internal import MartletController
-internal import MartletJSON
-internal import MartletKeyspaceModel
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletModel
 
 /// What a tenant contains now, as far as a manifest manages it; names have no tenant prefix.
 public struct TenantState: Sendable {

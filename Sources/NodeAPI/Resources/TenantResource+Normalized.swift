@@ -1,6 +1,6 @@
 internal import MartletController
-internal import MartletKeyspaceModel
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletModel
 
 // A plan converges only if it compares values in the form in which the cluster stores them.
 extension TenantResource {

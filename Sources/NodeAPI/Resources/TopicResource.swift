@@ -1,7 +1,7 @@
 public import MartletClientCore
 internal import MartletController
-internal import MartletJSON
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletModel
 
 /// A topic; the cluster's defaults apply to what is nil when it is created.
 public struct TopicResource: DeclaredResource, Equatable {

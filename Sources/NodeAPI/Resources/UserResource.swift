@@ -1,5 +1,5 @@
 internal import MartletController
-internal import MartletUserInput
+internal import MartletHost
 
 /// A user that logs in with a password.
 public struct UserResource: DeclaredResource, Equatable, CustomStringConvertible {

@@ -1,5 +1,4 @@
-internal import MartletFiles
-public import MartletUserInput
+public import MartletHost
 public import NIOSSL
 
 /// Reads certificates and private keys.

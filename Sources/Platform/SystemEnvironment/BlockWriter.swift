@@ -1,7 +1,7 @@
 internal import Glibc
-internal import MartletBytes
 internal import MartletCPosix
-internal import MartletFiles
+internal import MartletHost
+internal import MartletModel
 
 /// Writes a log's file in whole blocks, past the system's cache (docs/design/streams.md).
 ///
@@ -11,10 +11,12 @@ internal import MartletFiles
 ///     file     |  earlier  piece ·····|················|······ 0 0 0 |
 ///     room     ^ kept                                   ^ kept for the next
 final class BlockWriter {
-    private static let blockBytes = Limits.directBlockBytes
+    private static let blockBytes = SystemLimits.directBlockBytes
 
     /// Where pieces are put together, as the disk takes them only from aligned memory.
-    private var room = BlockWriter.makeRoom(Limits.longPieceBytes + 2 * Limits.directBlockBytes)
+    private var room = BlockWriter.makeRoom(
+        SystemLimits.longPieceBytes + 2 * SystemLimits.directBlockBytes
+    )
 
     /// The file that was written to last.
     private var file: File?
@@ -49,7 +51,7 @@ final class BlockWriter {
             leave(handle)
             return try handle.write(slices: slices, at: offset)
         }
-        if count >= Limits.longPieceBytes { enlargeRoom() }
+        if count >= SystemLimits.longPieceBytes { enlargeRoom() }
         try fetchBlock(of: offset)
         try copyAndWrite(slices, at: offset)
     }
@@ -67,10 +69,10 @@ final class BlockWriter {
 
     /// Not from the start: a node that has only short pieces is spared the memory.
     private func enlargeRoom() {
-        guard room.count < Limits.directBytesPerWrite else { return }
+        guard room.count < SystemLimits.directBytesPerWrite else { return }
         let larger = Self.makeRoom(
-            Limits.directBytesPerWrite,
-            alignment: Limits.directBytesPerWrite
+            SystemLimits.directBytesPerWrite,
+            alignment: SystemLimits.directBytesPerWrite
         )
         martlet_prefer_huge_pages(larger.baseAddress, larger.count)
         larger.copyMemory(from: UnsafeRawBufferPointer(rebasing: room[..<Self.blockBytes]))

@@ -1,7 +1,7 @@
 internal import Glibc
 internal import MartletCPosix
 internal import MartletEnvironment
-internal import MartletFiles
+internal import MartletHost
 internal import Synchronization
 
 /// The call stacks on which this process's threads spent their CPU time; CPosix's `profile.c` takes them.

@@ -1,4 +1,4 @@
-internal import MartletFiles
+internal import MartletHost
 
 extension DataDirectory {
     /// Durably writes files that belong together into a folder of a directory that is not open yet.

@@ -1,4 +1,4 @@
-public import MartletFiles
+public import MartletHost
 
 extension DataDirectory {
     /// Whether the file system is known to free a hole's space at once: ext4, XFS or tmpfs (statfs(2)).

@@ -1,5 +1,5 @@
 internal import MartletEnvironment
-internal import MartletFiles
+internal import MartletHost
 public import MartletModel
 internal import Synchronization
 
@@ -170,7 +170,7 @@ public final class DataDirectory: Sendable {
     ///
     /// Waits for the disk.
     public func refuse(_ reason: String) throws(DataDirectoryError) {
-        try change { $0.refusal = String(reason.prefix(Limits.refusalLengthMax)) }
+        try change { $0.refusal = String(reason.prefix(SystemLimits.refusalLengthMax)) }
     }
 
     /// Nil unless `--force-new-cluster` was interrupted, or is still set after it has finished.
@@ -192,7 +192,9 @@ public final class DataDirectory: Sendable {
     ) throws(DataDirectoryError) {
         try saveForcedReport(report)
         try change {
-            $0.formerClusters = ($0.formerClusters + [$0.cluster]).suffix(Limits.formerClustersMax)
+            $0.formerClusters = ($0.formerClusters + [$0.cluster]).suffix(
+                SystemLimits.formerClustersMax
+            )
             $0.cluster = cluster
             // As for a node that joined, the IDs no longer follow from the settings.
             $0.peers = ""
@@ -301,7 +303,7 @@ public final class DataDirectory: Sendable {
             return try fileSystem.totalBytes(at: path)
         }
         // A disk that is merely full is accepted: the node waits for space.
-        let needed = shardCount * Limits.newDirectoryBytesMin
+        let needed = shardCount * SystemLimits.newDirectoryBytesMin
         // Some file systems, such as ramfs, report no size.
         guard total > 0, total < needed else { return }
         throw .inaccessible(
@@ -451,7 +453,7 @@ public final class DataDirectory: Sendable {
         }
         // Space for the next start; if there is none now, there may be some by then.
         let spare = try? fileSystem.openOrCreate(next)
-        _ = try? spare?.allocate(0..<Limits.identityBytesMax)
+        _ = try? spare?.allocate(0..<SystemLimits.identityBytesMax)
     }
 }
 

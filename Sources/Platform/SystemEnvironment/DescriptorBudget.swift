@@ -26,7 +26,7 @@ public struct DescriptorBudget: Sendable {
     public var openSegments: Int { max(1, share(16, atMost: 4_096) / shardCount) }
 
     /// Segments that are being sent to consumers; further fetches copy their records.
-    var sharedFiles: Int { share(32, atMost: Limits.sharedFilesMax) }
+    var sharedFiles: Int { share(32, atMost: SystemLimits.sharedFilesMax) }
 
     /// Partitions that one shard saves together, each with two open files.
     public var concurrentSaves: Int { share(32 * shardCount, atMost: 128) }

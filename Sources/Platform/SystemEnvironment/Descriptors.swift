@@ -1,5 +1,5 @@
 internal import Glibc
-internal import MartletFiles
+internal import MartletHost
 internal import Synchronization
 
 /// The files and sockets that the process may have open.

@@ -1,5 +1,5 @@
 internal import Glibc
-public import MartletFiles
+public import MartletHost
 
 /// The calls with which a `DataDirectory` keeps its own files; shards use `Disk` instead.
 ///
@@ -45,7 +45,7 @@ struct SystemDirectoryFiles: DirectoryFiles {
     func list(_ path: String) throws(FileError) -> [String] { try FileSystem.list(path) }
 
     func textIfPresent(_ path: String) throws(FileError) -> String? {
-        try FileSystem.textIfPresent(path, bytesMax: Limits.identityBytesReadMax)
+        try FileSystem.textIfPresent(path, bytesMax: SystemLimits.identityBytesReadMax)
     }
 
     func target(ofLink path: String) throws(FileError) -> String? {

@@ -1,4 +1,4 @@
-internal import MartletFiles
+internal import MartletHost
 
 /// The public part of an encrypted data directory's keyring: key IDs and the wrapped keys.
 ///

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletEnvironment
+internal import MartletModel
 internal import Synchronization
 
 /// The changes that a dry run has made to a directory, shared by the disks of its threads.

@@ -1,5 +1,5 @@
 internal import MartletCPosix
-public import MartletFiles
+public import MartletHost
 
 /// The build ID and function names in a program or its `.debug` file (64-bit little-endian ELF).
 ///

@@ -1,5 +1,5 @@
 internal import MartletEnvironment
-internal import MartletFiles
+internal import MartletHost
 
 /// Keeps holes out of the bytes that are being sent with sendfile(2) (docs/design/streams.md).
 ///

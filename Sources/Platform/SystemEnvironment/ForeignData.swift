@@ -1,4 +1,4 @@
-internal import MartletFiles
+internal import MartletHost
 
 /// Evidence that a directory holds another system's data, which a node would silently ignore.
 public struct ForeignData: Sendable, Equatable {

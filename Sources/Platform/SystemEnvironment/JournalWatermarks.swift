@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletFiles
+internal import MartletHost
 public import MartletModel
 internal import Synchronization
 

@@ -1,5 +1,5 @@
 internal import Glibc
-internal import MartletFiles
+internal import MartletHost
 
 /// The exclusive right to replace a data directory's keyring.
 ///

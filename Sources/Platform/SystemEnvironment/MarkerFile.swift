@@ -1,4 +1,4 @@
-internal import MartletFiles
+internal import MartletHost
 
 /// A file outside the data directory that shows that a node has run before (docs/design/membership.md).
 ///

@@ -1,4 +1,4 @@
-internal import MartletFiles
+internal import MartletHost
 public import MartletModel
 
 /// A data directory that is filled before a node starts on it.

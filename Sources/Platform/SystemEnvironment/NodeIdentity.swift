@@ -1,5 +1,4 @@
 internal import FoundationEssentials
-internal import MartletJSON
 internal import MartletModel
 
 /// What `node.json` says: a flat object of strings and whole numbers, and nothing else.
@@ -74,7 +73,7 @@ struct NodeIdentity: Equatable {
     /// A list too long for the file is left out; the node's settings must then keep naming the members.
     mutating func record(members: String?) {
         self.members = members
-        if text.utf8.count + Limits.refusalLengthMax * 2 > Limits.identityBytesMax {
+        if text.utf8.count + SystemLimits.refusalLengthMax * 2 > SystemLimits.identityBytesMax {
             self.members = nil
         }
     }
@@ -119,7 +118,7 @@ struct NodeIdentity: Equatable {
         guard let file = IdentityFile.migrated(from: text),
             let cluster = UInt64(file.cluster, radix: 16), let node = UInt64(file.node, radix: 16),
             let incarnation = UInt64(file.incarnation, radix: 16),
-            let layout = file.shards.flatMap(ShardLayout.init), file.boots < Limits.bootsMax
+            let layout = file.shards.flatMap(ShardLayout.init), file.boots < SystemLimits.bootsMax
         else { return nil }
         self.init(
             cluster: ClusterID(cluster),

@@ -1,9 +1,9 @@
 internal import Glibc
-internal import MartletBytes
 internal import MartletCPosix
-public import MartletFiles
+public import MartletHost
+internal import MartletModel
 
-// The checked calls that only Linux has. They are not in Files, because the SDK builds that module.
+// The checked calls that only Linux has. They are not in Host, because the SDK builds that module.
 extension OpenFile {
     /// Writes all slices from `offset`, with few calls.
     func write(slices: [ByteSlice], at offset: Int) throws(FileError) {

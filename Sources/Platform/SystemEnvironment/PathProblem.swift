@@ -1,5 +1,5 @@
 internal import Glibc
-internal import MartletFiles
+internal import MartletHost
 
 /// Why a path cannot be used, traced to the component that is at fault.
 public enum PathProblem: Sendable, Equatable {

@@ -1,6 +1,6 @@
 internal import Glibc
 internal import MartletCPosix
-internal import MartletFiles
+internal import MartletHost
 
 /// Measures the process's anonymous resident memory; the kernel can evict the rest.
 public struct ResidentMemory {

@@ -1,5 +1,5 @@
 internal import Glibc
-public import MartletFiles
+public import MartletHost
 
 /// The memory and the CPUs that this process may use.
 ///

@@ -1,4 +1,4 @@
-internal import MartletFiles
+internal import MartletHost
 
 /// A kind of file system on which a node runs, but cannot promise to keep acknowledged writes.
 public enum RiskyFileSystem: Sendable, Equatable {

@@ -6,5 +6,5 @@ public enum Scheduler {
     ///
     /// For event loops and the journal: a put wakes them in turn, and each would wait, for some
     /// milliseconds, until whoever has the core has used up its slice.
-    public static func hasten() { martlet_prefer_slice(Limits.promptSliceNanoseconds) }
+    public static func hasten() { martlet_prefer_slice(SystemLimits.promptSliceNanoseconds) }
 }

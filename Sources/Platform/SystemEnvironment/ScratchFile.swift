@@ -1,6 +1,6 @@
 internal import Glibc
-public import MartletBytes
 public import MartletEnvironment
+public import MartletModel
 
 /// A temporary file without a name, so that no other user reads it and no crash leaves it behind.
 public final class ScratchFile {

@@ -1,5 +1,5 @@
 internal import MartletCPosix
-internal import MartletFiles
+internal import MartletHost
 
 /// Decides whether `syncfs` can replace an `fsync` of each file without hiding write errors.
 ///

@@ -1,8 +1,7 @@
-public import MartletBytes
-public import MartletEnvironment
 internal import Glibc
-internal import MartletFiles
-internal import MartletModel
+public import MartletEnvironment
+internal import MartletHost
+public import MartletModel
 internal import Synchronization
 
 /// The real disk, below one data directory.
@@ -230,7 +229,7 @@ public class SystemDisk: Disk {
     ) throws(DiskError) {
         guard pacer.needsSync(afterWriting: count, under: demand) else {
             // The slice may end in another file.
-            if count >= Limits.earlyWritebackBytesMin { try handle(file).beginWriteback() }
+            if count >= SystemLimits.earlyWritebackBytesMin { try handle(file).beginWriteback() }
             return
         }
         let start = clock.now
@@ -263,7 +262,7 @@ public class SystemDisk: Disk {
 
     public func uncache(_ file: FileID, byteCount: Int) {
         // The page in which the file ends would have to be read for the next write.
-        let length = byteCount - byteCount % Limits.uncachedBytesStep
+        let length = byteCount - byteCount % SystemLimits.uncachedBytesStep
         if length > 0 { files[file.number]?.handle.advise(0..<length, isNeeded: false) }
     }
 
@@ -275,7 +274,7 @@ public class SystemDisk: Disk {
         var offset = try self.size(of: file)
         try reserve(file, to: size)
         while offset < size {
-            let count = min(Limits.zeroBytesPerWrite, size - offset)
+            let count = min(SystemLimits.zeroBytesPerWrite, size - offset)
             let (wholes, rest) = count.quotientAndRemainder(dividingBy: Self.zeros.count)
             var slices = [ByteSlice](repeating: Self.zeros, count: wholes)
             if rest > 0 { slices.append(Self.zeros[0..<rest]) }
@@ -295,14 +294,14 @@ public class SystemDisk: Disk {
     }
 
     /// One block of zeros, written again and again: as many as a file takes would be memory to fill.
-    private static let zeros = ByteSlice([UInt8](repeating: 0, count: Limits.zeroBlockBytes))
+    private static let zeros = ByteSlice([UInt8](repeating: 0, count: SystemLimits.zeroBlockBytes))
 
     public func truncate(_ file: FileID, to size: Int) throws(DiskError) {
         try using(file) { (handle) throws(FileError) in try handle.truncate(to: size) }
     }
 
     public func punchHole(_ file: FileID, in range: Range<Int>) throws(DiskError) -> Bool {
-        let step = Limits.freedBytesPerCall
+        let step = SystemLimits.freedBytesPerCall
         var offset = range.lowerBound
         while offset < range.upperBound {
             let (start, end) = (clock.now, min(range.upperBound, (offset / step + 1) * step))
@@ -347,7 +346,7 @@ public class SystemDisk: Disk {
     /// Each sync of its own waits for a commit of the file system and for the disk's cache; this does so
     /// once. It also writes what others have not synced there, so a few are synced by themselves.
     public func sync(_ files: [FileID], _ directories: [String]) throws(DiskError) {
-        if files.count + directories.count >= Limits.syncsTogetherMin {
+        if files.count + directories.count >= SystemLimits.syncsTogetherMin {
             let isNew = if case .undecided = sharedSync { true } else { false }
             openRoot()
             if case .available(let handle) = sharedSync {
@@ -394,8 +393,8 @@ public class SystemDisk: Disk {
     /// not put off on a nearly full disk, where the caller may need the space at once.
     private func holdBlocks(of path: String) -> (() -> Void)? {
         guard case .commit(let offload) = ioClass, let space = try? FileSystem.space(at: root),
-            space.availableBytes > Limits.ampleFreeBytes,
-            Self.heldCount.load(ordering: .relaxed) < Limits.deletedFilesOpenMax,
+            space.availableBytes > SystemLimits.ampleFreeBytes,
+            Self.heldCount.load(ordering: .relaxed) < SystemLimits.deletedFilesOpenMax,
             let handle = try? OpenFile(absolute(path), .read)
         else { return nil }
         Self.heldCount.add(1, ordering: .relaxed)

@@ -56,8 +56,8 @@ private final class ThreadStart: Sendable {
         case .prompt: Scheduler.hasten()
         case .normal: break
         case .low:
-            martlet_lower_priority(Int32(Limits.lowPriorityNice))
-            martlet_prefer_slice(Limits.lowPrioritySliceNanoseconds)
+            martlet_lower_priority(Int32(SystemLimits.lowPriorityNice))
+            martlet_prefer_slice(SystemLimits.lowPrioritySliceNanoseconds)
         }
         body()
     }

@@ -1,7 +1,7 @@
 internal import Glibc
-internal import MartletBytes
 internal import MartletCPosix
-internal import MartletFiles
+internal import MartletHost
+internal import MartletModel
 
 /// Writes many slices with few calls: `pwritev` in portions, going on after short writes.
 struct VectorWriter {
@@ -16,7 +16,7 @@ struct VectorWriter {
     mutating func write(_ slices: [ByteSlice]) throws(FileError) {
         var next = 0
         while next < slices.count {
-            let portion = slices[next..<min(next + Limits.vectorsPerWriteMax, slices.count)]
+            let portion = slices[next..<min(next + SystemLimits.vectorsPerWriteMax, slices.count)]
             var vectors: [iovec] = []
             vectors.reserveCapacity(portion.count)
             try gather(portion, into: &vectors).get()

@@ -19,7 +19,7 @@ public final class WorkerPool: Workers {
     public init(name: String, isBackground: Bool = true, threadCount: Int? = nil) {
         let queue = queue
         threads = Mutex(
-            (1...(threadCount ?? Limits.workersPerNode)).map { number in
+            (1...(threadCount ?? SystemLimits.workersPerNode)).map { number in
                 SystemThread("\(name)-\(number)", isBackground ? .low : .normal) {
                     while let job = queue.takeFirst() { job.body() }
                 }
@@ -34,7 +34,7 @@ public final class WorkerPool: Workers {
         let ticket = WorkTicket(number: lastTicket.add(1, ordering: .relaxed).newValue)
         let isTaken = queue.append(
             Job(ticket: ticket, body: job),
-            limit: standing == .fresh ? Limits.workerJobsWaitingMax : .max
+            limit: standing == .fresh ? SystemLimits.workerJobsWaitingMax : .max
         )
         return isTaken ? ticket : nil
     }

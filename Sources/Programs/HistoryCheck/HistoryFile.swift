@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletFiles
+internal import MartletHost
+internal import MartletModel
 
 /// Reads files of records, a line each.
 struct HistoryFile {

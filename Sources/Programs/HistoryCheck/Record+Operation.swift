@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 // A call of etcd's API, as the checkers want it.
 extension Record {

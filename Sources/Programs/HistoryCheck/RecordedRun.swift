@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// All that was recorded of one run: several workloads on one keyspace, each with keys of its own
 /// that begin with its name and a slash, and a watch on everything.

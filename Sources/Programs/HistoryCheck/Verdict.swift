@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletCheckers
+internal import MartletModel
 
 /// What the checkers say of one workload.
 struct Verdict {

@@ -1,5 +1,5 @@
 import ArgumentParser
-import MartletUserInput
+import MartletHost
 
 /// Detects a mistyped subcommand, before the parser takes it for an argument.
 enum CommandPath {

@@ -1,6 +1,6 @@
 import ArgumentParser
 import MartletCLISupport
-import MartletUserInput
+import MartletHost
 
 /// What the ACLs must allow for a command, because etcd's and Kafka's protocols do not say it in a denial.
 struct CommandPermissions {

@@ -1,5 +1,5 @@
 import ArgumentParser
-import MartletJSON
+import MartletModel
 
 /// A flag, option or argument from ArgumentParser's description of a command (`ToolInfoV0`).
 struct DeclaredOption: Decodable {

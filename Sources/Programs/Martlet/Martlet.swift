@@ -1,13 +1,11 @@
-import MartletBenchCommands
+import ArgumentParser
 import MartletCLISupport
 import MartletClusterCommands
+import MartletHost
 import MartletNode
-import ArgumentParser
-import MartletUserInput
 import MartletServerCommands
 import MartletServiceCommands
 import MartletStorageCommands
-import MartletStreamCommands
 
 #if canImport(Glibc)
 import Glibc

@@ -1,5 +1,5 @@
 import ArgumentParser
-import MartletUserInput
+import MartletHost
 
 /// Handles options that ArgumentParser would reject with a misleading error.
 enum MisplacedOptions {

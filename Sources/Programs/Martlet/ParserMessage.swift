@@ -1,6 +1,6 @@
 import ArgumentParser
 import MartletCLISupport
-import MartletUserInput
+import MartletHost
 
 /// Restates the errors that ArgumentParser would print as failure, cause and fix.
 enum ParserMessage {

@@ -1,6 +1,4 @@
 import Logging
-import MartletKubernetes
-import MartletOperatorCore
 
 /// Keeps the operator's RoleBinding in a deleted namespace until the resources there are finalized.
 ///

@@ -1,6 +1,4 @@
 import Logging
-import MartletKubernetes
-import MartletOperatorCore
 
 /// Brings the objects of one kind to their specs; any call may be repeated, or interrupted anywhere.
 protocol Reconciler: Sendable {

@@ -2,8 +2,6 @@ import FoundationEssentials
 import Logging
 import MartletAdminClient
 import MartletClientCore
-import MartletKubernetes
-import MartletOperatorCore
 import NIOSSL
 
 /// What every reconciler needs.

@@ -1,5 +1,3 @@
-import MartletKubernetes
-import MartletOperatorCore
 import MartletResources
 
 /// Owns the controllers, and queues the objects that a change of another object affects.

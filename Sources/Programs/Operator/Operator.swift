@@ -3,9 +3,7 @@ import Dispatch
 import FoundationEssentials
 import Glibc
 import Logging
-import MartletKubernetes
-import MartletOperatorCore
-import MartletUserInput
+import MartletHost
 
 @main
 enum OperatorProgram {

@@ -1,7 +1,7 @@
 import HTTPTypes
 import Hummingbird
 import Logging
-import MartletSockets
+import MartletHost
 import Synchronization
 
 /// Serves the operator's probes and metrics.

@@ -1,4 +1,4 @@
-internal import MartletSockets
+internal import MartletHost
 package import NIOCore
 internal import NIOPosix
 package import NIOSSL

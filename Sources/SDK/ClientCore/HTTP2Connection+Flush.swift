@@ -1,4 +1,4 @@
-package import MartletHTTP2Wire
+package import MartletEtcdWire
 package import NIOCore
 
 extension HTTP2Connection {

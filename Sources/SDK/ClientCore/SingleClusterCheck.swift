@@ -1,4 +1,4 @@
-internal import MartletJSON
+internal import MartletModel
 internal import NIOSSL
 internal import Synchronization
 

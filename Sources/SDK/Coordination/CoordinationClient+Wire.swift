@@ -1,8 +1,8 @@
 internal import Logging
-internal import MartletResilience
 package import MartletClientCore
 package import MartletEtcdWire
-package import MartletKeyspaceModel
+package import MartletModel
+internal import MartletResilience
 
 // Wire-level access for the package's own programs, which report `ClientError`s.
 extension CoordinationClient {

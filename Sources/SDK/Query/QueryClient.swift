@@ -1,6 +1,6 @@
 public import MartletClient
 internal import MartletClientCore
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletSchemas
 
 /// Runs SQL queries over topics and keys in this process, with an embedded SQLite.

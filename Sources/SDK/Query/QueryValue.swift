@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A value in a query's result, or of one of its parameters.
 public enum QueryValue: Sendable, Hashable {

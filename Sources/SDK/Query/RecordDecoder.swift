@@ -1,6 +1,5 @@
-internal import MartletBytes
 package import MartletClient
-package import MartletJSON
+package import MartletModel
 package import MartletSchemas
 internal import Synchronization
 

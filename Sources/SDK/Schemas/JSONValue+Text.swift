@@ -1,4 +1,4 @@
-public import MartletJSON
+public import MartletModel
 
 /// The text of schemas and of decoded records.
 extension JSONValue {

@@ -1,5 +1,4 @@
-internal import MartletBytes
-public import MartletJSON
+public import MartletModel
 
 /// The schema languages, with the names that Confluent's API uses for `schemaType`.
 public enum SchemaFormat: String, Codable, Sendable, CaseIterable {

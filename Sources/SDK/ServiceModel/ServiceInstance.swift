@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// One process that serves a service.
 public struct ServiceInstance: Sendable, Hashable, Codable {

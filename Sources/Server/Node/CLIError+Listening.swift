@@ -1,6 +1,6 @@
-internal import MartletNodeSettings
 internal import Glibc
-internal import MartletSockets
+internal import MartletHost
+internal import MartletNodeSettings
 internal import NIOCore
 
 extension CLIError {

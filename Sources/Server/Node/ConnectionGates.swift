@@ -1,9 +1,6 @@
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletSessions
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
-internal import MartletTransport
 internal import NIOCore
 
 /// A node's limits on open connections, which follow from its file descriptor budget.

@@ -1,8 +1,8 @@
 internal import FoundationEssentials
 internal import MartletClientCore
 internal import MartletModel
+internal import MartletNodeRuntime
 public import MartletNodeSettings
-internal import MartletSessions
 internal import NIOCore
 
 /// Answers a connection that starts by asking for the ``NodeDirectory``, whatever the port's protocol.

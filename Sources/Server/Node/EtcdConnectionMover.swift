@@ -1,9 +1,7 @@
 internal import MartletEtcdFront
 internal import MartletModel
 internal import MartletNodeRuntime
-internal import MartletSessions
-internal import MartletSessionsNIO
-internal import MartletTransport
+internal import MartletSystemEnvironment
 internal import NIOCore
 
 /// Moves plaintext gRPC connections to the shards that their sessions ask for (docs/design/overview.md).

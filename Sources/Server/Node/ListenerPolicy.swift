@@ -3,8 +3,7 @@ internal import MartletGroups
 internal import MartletModel
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletSessions
-internal import MartletTransport
+internal import MartletSystemEnvironment
 internal import NIOCore
 internal import Synchronization
 

@@ -1,25 +1,20 @@
-internal import MartletAPIKit
 internal import MartletCacheFront
 internal import MartletClientCore
 internal import MartletController
-internal import MartletDiscovery
-internal import MartletGroups
-internal import MartletHTTPFront
-internal import MartletNodeSettings
 internal import MartletEtcdFront
-internal import MartletEtcdHTTP
+internal import MartletGroups
+internal import MartletHost
 internal import MartletKafkaFront
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletNodeSettings
+internal import MartletOperations
 internal import MartletPKI
+internal import MartletServices
+internal import MartletSystemEnvironment
 internal import NIOCore
 internal import NIOPosix
 internal import NIOSSL
-internal import MartletModel
-internal import MartletNodeRuntime
-internal import MartletSessions
-internal import MartletSessionsNIO
-internal import MartletSockets
-internal import MartletTransport
-internal import MartletXDSFront
 
 /// Opens the ports that clients connect to, and sets up each accepted connection.
 struct Listeners: Sendable {
@@ -97,7 +92,7 @@ struct Listeners: Sendable {
         let bootstrap = ServerBootstrap.connections(on: home.loop, receiveBuffer: receiveBuffer) {
             try place($0, on: listener, tls: tls)
         }
-        let address = Address(host: listener.host, port: listener.address.port)
+        let address = MartletHost.Address(host: listener.host, port: listener.address.port)
         do {
             let channels = try await addresses.bind(port: address.port) {
                 try await bootstrap.bind(to: $0).get()
@@ -114,7 +109,7 @@ struct Listeners: Sendable {
     /// Opens DNS's UDP socket on the address and port that its TCP listener has.
     private func openDatagrams(
         beside stream: any Channel,
-        at address: Address
+        at address: MartletHost.Address
     ) async throws(CLIError) -> any Channel {
         do {
             guard let bound = stream.localAddress else { throw ChannelError.unknownLocalAddress }
@@ -303,7 +298,7 @@ extension CacheListener {
     ) {
         self.init(isEncrypted: listener.tls != nil, requiresPassword: requiresPassword)
         let ends = [channel.localAddress, channel.remoteAddress].map {
-            Address(host: $0?.ipAddress ?? "", port: $0?.port ?? 0)
+            MartletHost.Address(host: $0?.ipAddress ?? "", port: $0?.port ?? 0)
         }
         (name, localHost) = (listener.name, ends[0].host)
         (localAddress, remoteAddress) = ("\(ends[0])", "\(ends[1])")

@@ -1,17 +1,15 @@
-internal import MartletBackupService
 internal import MartletCacheFront
 internal import MartletController
-internal import MartletDiagnostics
 internal import MartletEnvironment
 internal import MartletGroups
-internal import MartletNodeClient
-internal import NIOCore
-public import MartletNodeSettings
-internal import MartletOIDC
 internal import MartletModel
+internal import MartletMonitoring
+public import MartletNodeRuntime
+public import MartletNodeSettings
+internal import MartletOperations
+internal import MartletServices
 internal import MartletSystemEnvironment
-public import MartletTelemetry
-internal import MartletTransport
+internal import NIOCore
 
 /// Why a node stops by itself.
 public enum NodeEnding: Sendable, Equatable {

@@ -1,18 +1,15 @@
 internal import Hummingbird
-internal import MartletAPIKit
 internal import MartletAdminAPI
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdFront
 internal import MartletEtcdWire
-internal import MartletHTTPFront
-internal import MartletJSON
-internal import MartletNodeClient
+internal import MartletModel
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletSchemaRegistry
-internal import MartletTelemetry
+internal import MartletOperations
+internal import MartletServices
 
 /// The tables from which the manual is generated, and which the conformance tests sweep.
 ///

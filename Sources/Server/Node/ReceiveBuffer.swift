@@ -1,6 +1,6 @@
 internal import MartletController
-internal import MartletSessions
-internal import MartletTransport
+internal import MartletNodeRuntime
+internal import MartletSystemEnvironment
 internal import NIOCore
 
 /// Sizes the buffer into which a client's socket is read, by what has lately arrived.

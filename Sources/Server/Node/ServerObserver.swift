@@ -1,13 +1,11 @@
-internal import MartletDiagnostics
 internal import MartletGroups
-internal import MartletHTTPFront
 internal import MartletModel
+internal import MartletMonitoring
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletOperations
 internal import MartletPeerWire
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
-internal import MartletTransport
 
 /// Logs a shard's events, stops the node on the fatal ones, and adds the process's metrics.
 final class ServerObserver: ShardObserver {

@@ -1,9 +1,7 @@
 internal import MartletGroups
 internal import MartletModel
-internal import MartletNodeClient
 internal import MartletNodeRuntime
-internal import MartletSessions
-internal import MartletSessionsNIO
+internal import MartletOperations
 internal import MartletSystemEnvironment
 internal import NIOCore
 internal import Synchronization

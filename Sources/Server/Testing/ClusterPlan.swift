@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 internal import MartletClientCore
-internal import MartletFiles
+internal import MartletHost
 internal import MartletNodeSettings
 
 /// The directory, ports, certificates and settings of a cluster whose nodes have not started yet.

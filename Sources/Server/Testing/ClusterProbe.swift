@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKafkaWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import NIOSSL
 
 /// Sets a cluster up and observes it through its client ports, with a new connection for each question.

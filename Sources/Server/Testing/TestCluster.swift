@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 public import MartletClient
-internal import MartletFiles
+internal import MartletHost
 internal import MartletNode
 
 /// A real Martlet cluster that runs inside the test process.

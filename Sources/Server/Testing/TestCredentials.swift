@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 internal import MartletClient
-internal import MartletFiles
+internal import MartletHost
 internal import MartletPKI
 internal import NIOSSL
 

@@ -1,5 +1,5 @@
 public import MartletClientCore
-internal import MartletSockets
+internal import MartletHost
 public import NIOSSL
 
 extension AdminClient {

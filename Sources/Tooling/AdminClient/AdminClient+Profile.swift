@@ -1,4 +1,4 @@
-public import MartletDiagnosticReports
+public import MartletFormats
 internal import NIOHTTP1
 
 extension AdminClient {

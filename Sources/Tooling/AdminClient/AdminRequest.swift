@@ -1,7 +1,7 @@
 internal import FoundationEssentials
 internal import MartletClientCore
-internal import MartletJSON
-internal import MartletObjectStorage
+internal import MartletModel
+internal import MartletRemote
 internal import NIOHTTP1
 
 /// One request to a route under `/api/v1`.

@@ -1,5 +1,5 @@
 internal import MartletBackup
-public import MartletUserInput
+public import MartletHost
 internal import NIOHTTP1
 
 /// A backup in a cluster's store; exactly one of `details` and `error` is set.

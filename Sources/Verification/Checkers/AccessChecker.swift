@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Who may do what: nobody is served who may not, and nobody is refused who may.
 ///

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Numbers that follow from a seed (splitmix64).
 public struct SeededNumbers: RandomNumberGenerator {

@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// What is compacted stays compacted, and nothing else is said to be.
 struct CompactionChecker {

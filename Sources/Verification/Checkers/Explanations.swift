@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Who made the revisions that no answer claims: a call without an answer, or a lease that ended.
 ///

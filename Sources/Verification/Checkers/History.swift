@@ -1,4 +1,4 @@
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// All that clients did, and the revisions that came of it.
 public struct History: Sendable {

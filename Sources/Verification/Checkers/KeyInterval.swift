@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// The keys that a request names: one key, [key, end), or from a key on.
 public struct KeyInterval: Sendable, Equatable {

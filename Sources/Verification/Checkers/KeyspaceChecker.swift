@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Strict serializability of a keyspace, with its revisions as witness, in O(n log n).
 ///

@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Leases end in time: never early, never twice, never halfway.
 ///

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A revision that deleted all keys of some leases, as their expiry or revocation does.
 public struct LeaseEnd: Sendable, Equatable {

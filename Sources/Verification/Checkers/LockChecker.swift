@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Locks as etcd's recipe has them, and what they guard: no stale holder's write is accepted.
 ///

@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletKeyspaceModel
+public import MartletModel
 
 /// Checks that a lock or an election has one holder, whose key stays until the holder releases it.
 ///

@@ -1,5 +1,4 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
+public import MartletModel
 
 // Requests, answers and events in few words, for violations and for the simulator's story.
 

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Calls whose effect is not known, equal ones together, found by what they may do.
 ///

@@ -1,4 +1,4 @@
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// One call of a client, from invocation to answer.
 public struct Operation: Sendable {

@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Where an answered operation stands in the order of revisions, by what its answer says.
 enum Placement: Equatable {

@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// What each operation must have seen, by when it was called: strictness's half of the check.
 ///

@@ -1,5 +1,4 @@
-public import MartletBytes
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// A keyspace as simple as it can be: sorted keys, no history, no leases of its own.
 ///

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Keys in order, in chunks: a change moves one chunk, and so does a change of a copy.
 struct SortedKeyValues: Sendable {

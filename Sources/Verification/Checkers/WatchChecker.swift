@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Holds each watcher against the keyspace's history: ordered, complete, atomic, and right.
 ///

@@ -1,5 +1,4 @@
-public import MartletBytes
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// All that one watcher asked and heard, over its resumptions.
 public struct WatchHistory: Sendable {

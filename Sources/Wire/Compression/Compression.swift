@@ -1,5 +1,4 @@
-public import MartletBytes
-public import MartletRecords
+public import MartletModel
 
 // Compression: what Kafka's clients compress records with, for whoever must look into a batch.
 //

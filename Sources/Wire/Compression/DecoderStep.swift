@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletRecords
+internal import MartletModel
 
 /// What one step of a decoder has done.
 enum DecoderStep {

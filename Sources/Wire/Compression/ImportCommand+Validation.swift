@@ -1,5 +1,4 @@
-internal import MartletBytes
-public import MartletRecords
+public import MartletModel
 
 extension Limits {
     /// Decompressed bytes after which no further batch of one import write is validated.

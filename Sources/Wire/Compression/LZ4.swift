@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletCCodecs
-internal import MartletRecords
+internal import MartletModel
 
 /// The LZ4 frame format, by liblz4.
 enum LZ4 {

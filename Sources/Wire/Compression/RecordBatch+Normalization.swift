@@ -1,5 +1,4 @@
-internal import MartletBytes
-public import MartletRecords
+public import MartletModel
 
 extension RecordBatch {
     /// Whether `normalized` runs a codec, which is too slow for an event loop.

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletCCodecs
-internal import MartletRecords
+internal import MartletModel
 
 /// Plain snappy, as librdkafka writes it, and the frames of snappy-java, which Java's clients and some
 /// others put around it: a head of sixteen bytes, then blocks, each behind its length, big-endian.

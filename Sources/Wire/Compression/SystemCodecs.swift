@@ -1,5 +1,4 @@
-public import MartletBytes
-public import MartletRecords
+public import MartletModel
 
 /// The system's libraries, with the default levels.
 public struct SystemCodecs: BatchCodecs {

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletCCodecs
-internal import MartletRecords
+internal import MartletModel
 
 /// RFC 8878, by libzstd.
 enum Zstd {

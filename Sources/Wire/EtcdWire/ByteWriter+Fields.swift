@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletKeyspaceModel
+public import MartletModel
 
 /// What the generated code calls for a field; nothing is written for a default value.
 extension ByteWriter {

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// A `.proto` file, as gRPC's server reflection tells it to clients that do not have it.
 public struct ProtoFile: Sendable {

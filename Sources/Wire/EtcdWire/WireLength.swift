@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletKeyspaceModel
+public import MartletModel
 
 /// How many bytes a field takes, its tag included; nothing for a field with its default value.
 public enum WireLength {

@@ -11,7 +11,7 @@
 // than ten bytes, field number zero, groups that do not end and strings that are not UTF-8 are
 // refused with a `DecodeError`, and so is what exceeds `Limits`: nothing a client sends traps.
 
-public import MartletBytes
+public import MartletModel
 
 /// A message of etcd's API that can be written and read.
 public protocol WireMessage: Sendable, Equatable {

@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletKeyspaceModel
+public import MartletModel
 
 /// What the generated code calls for a field, by the field's type.
 extension WireReader {

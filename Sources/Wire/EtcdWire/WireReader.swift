@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// One pass over a message's bytes; nested messages narrow its end for as long as they last.
 ///
@@ -13,7 +13,7 @@ public struct WireReader {
     private var end: Int
     private var depth = 0
     private var operations = 0
-    private var operationsMax = Limits.operationsMax
+    private var operationsMax = EtcdWireLimits.operationsMax
 
     private init(_ bytes: UnsafeRawBufferPointer, of whole: ByteSlice) {
         self.bytes = bytes
@@ -23,7 +23,7 @@ public struct WireReader {
 
     static func message<Message: MergingMessage>(
         in whole: ByteSlice,
-        operationsMax: Int = Limits.operationsMax
+        operationsMax: Int = EtcdWireLimits.operationsMax
     ) throws(DecodeError) -> Message {
         var message = Message.blank
         let failure: DecodeError? = whole.withUnsafeBytes { bytes in
@@ -138,8 +138,8 @@ public struct WireReader {
     mutating func descend() throws(DecodeError) {
         depth += 1
         operations += 1
-        guard depth <= 2 * Limits.nestingMax + 2 else {
-            throw .tooLarge("transactions nested deeper than \(Limits.nestingMax) levels")
+        guard depth <= 2 * EtcdWireLimits.nestingMax + 2 else {
+            throw .tooLarge("transactions nested deeper than \(EtcdWireLimits.nestingMax) levels")
         }
         guard operations <= operationsMax else {
             throw .tooLarge("more than \(operationsMax) operations")
@@ -171,8 +171,8 @@ public struct WireReader {
     }
 
     private mutating func skipGroup(_ start: UInt32, groups: Int) throws(DecodeError) {
-        guard groups <= Limits.groupsMax else {
-            throw .tooLarge("groups nested deeper than \(Limits.groupsMax) levels")
+        guard groups <= EtcdWireLimits.groupsMax else {
+            throw .tooLarge("groups nested deeper than \(EtcdWireLimits.groupsMax) levels")
         }
         while let tag = try nextTag() {
             // The end of a group is the start's field number with wire type 4.

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// What a request begins with.
 public struct KafkaRequestHeader: Sendable, Equatable {

@@ -7,7 +7,7 @@
 // `ByteSlice`s of the frame they came in; what people read, or we, is `String`. No sockets, no
 // sessions: what a request means is the front's affair, and what is in records that of Streams.
 
-public import MartletBytes
+public import MartletModel
 
 /// A part of a message.
 public protocol KafkaStructure: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// Reads a message's fields, bounds checked; big-endian, as all of Kafka.
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The identity of a topic, or of a log directory.
 public struct KafkaUUID: Hashable, Comparable, Sendable {

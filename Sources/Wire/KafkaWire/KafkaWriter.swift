@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// Writes frames, big-endian; one serves a connection for all its life.
 ///

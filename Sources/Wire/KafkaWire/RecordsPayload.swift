@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// Record batches as they lie in a request or go into a response.
 ///

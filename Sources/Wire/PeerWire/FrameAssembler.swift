@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// Splits a connection's bytes into a hello and frames: four bytes of length, little-endian, then the frame.
 ///

@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// The members that a node knows of: its answer to `PeerHello.memberQuery`.

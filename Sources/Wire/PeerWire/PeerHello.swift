@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// What each side of a connection between nodes says first: who it is, and whom it wants.

@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 public import MartletRaftCore
 

@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletClientCore
+import MartletModel
 import NIOCore
 import NIOPosix
 

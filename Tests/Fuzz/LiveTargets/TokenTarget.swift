@@ -1,8 +1,7 @@
 import FoundationEssentials
+import MartletNode
+import MartletNodeRuntime
 import MartletNodeSettings
-import MartletOIDC
-import MartletSessions
-import MartletTelemetry
 
 /// Verifies a validly signed token.
 ///

@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletFuzzTargets
 import MartletLiveFuzzTargets
+import MartletModel
 
 /// libFuzzer's main function, but for the name.
 @_extern(c, "LLVMFuzzerRunDriver")

@@ -1,6 +1,6 @@
 import Foundation
-import MartletBytes
 import MartletFuzzTargets
+import MartletModel
 import Testing
 
 /// Files that real servers wrote are too long for the damage that every target's samples get.

@@ -1,6 +1,6 @@
 import Foundation
-import MartletBytes
 import MartletFuzzTargets
+import MartletModel
 import Testing
 
 /// Every input of the corpus through its target, without libFuzzer.

@@ -1,9 +1,8 @@
-import MartletBytes
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 
 @testable import MartletBackup
-@testable import MartletBackupService
+@testable import MartletServices
 
 extension FuzzTarget {
     static let backupTargets: [FuzzTarget] = [

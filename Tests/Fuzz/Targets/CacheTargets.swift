@@ -1,8 +1,7 @@
-import MartletBytes
-import MartletCacheScripts
 import MartletCacheStore
 import MartletController
-import MartletRESPWire
+import MartletFormats
+import MartletModel
 
 let cacheTargets: [FuzzTarget] = [
     // An argument of six bytes has a range of sixteen, in an array that doubles; an inline one has two.

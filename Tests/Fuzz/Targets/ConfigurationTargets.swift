@@ -1,7 +1,6 @@
-import MartletNodeSettings
-import MartletBytes
 import MartletController
 import MartletModel
+import MartletNodeSettings
 
 @testable import MartletSystemEnvironment
 

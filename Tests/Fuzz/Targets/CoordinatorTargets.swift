@@ -1,10 +1,8 @@
-import MartletBytes
 import MartletKafkaWire
 import MartletModel
-import MartletSessions
 
-@testable import MartletCoordinatorService
-@testable import MartletCoordinators
+@testable import MartletNodeRuntime
+@testable import MartletStreams
 
 /// What consumers tell a coordinator, what its log and snapshots hold, and what fronts say to each other
 /// about transactions.
@@ -88,7 +86,7 @@ extension FuzzTarget {
         "^orders\\..*$", "(a|b)*a(a|b){9}", "(?i)[a-z_\\d]+?-[^[:upper:]]{1,3}\\b",
     ]
 
-    /// What an expression may cost is bounded by `Limits.patternStatesMax`, not by its length.
+    /// What an expression may cost is bounded by `CoordinatorLimits.patternStatesMax`, not by its length.
     private static func topicPattern(_ input: ByteSlice, _ run: FuzzRun) {
         guard let fresh = try? TopicPattern(input) else { return }
         var used = fresh

@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletDiscovery
+import MartletModel
+import MartletServices
 
 /// The queries that anyone can send to a DNS listener.
 extension FuzzTarget {

@@ -1,8 +1,8 @@
-import MartletBytes
 import MartletController
-import MartletSessions
+import MartletModel
+import MartletNodeRuntime
 
-@testable import MartletDiagnostics
+@testable import MartletMonitoring
 
 /// The notes by which nodes exchange diagnostic reports.
 extension FuzzTarget {

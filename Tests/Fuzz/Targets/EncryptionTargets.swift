@@ -1,7 +1,7 @@
-import MartletBytes
-import MartletEncryption
+import MartletCheckers
 import MartletEnvironment
-import MartletTestSupport
+import MartletModel
+import MartletStorage
 
 /// The frames of encrypted files, and keyrings.
 extension FuzzTarget {

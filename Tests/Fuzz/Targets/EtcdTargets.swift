@@ -1,6 +1,5 @@
-import MartletBytes
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 
 /// A message of etcd's as the targets need it.
 private struct Codec: Sendable {
@@ -42,7 +41,7 @@ private struct Codec: Sendable {
 /// Every message of etcd's API that comes from outside, to a server or to our own client.
 ///
 /// The first byte says which message of its family the rest is. A message within a message takes
-/// two bytes on the wire and some hundred in memory; `MartletEtcdWire.Limits.operationsMax` and the
+/// two bytes on the wire and some hundred in memory; `EtcdWireLimits.operationsMax` and the
 /// front's limit on a request bound what that may come to.
 extension FuzzTarget {
     static let etcdTargets: [FuzzTarget] = [

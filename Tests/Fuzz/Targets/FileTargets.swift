@@ -1,9 +1,9 @@
 import ArgumentParser
-import MartletBytes
+import MartletModel
 import MartletPKI
 
 @testable import MartletClusterCommands
-@testable import MartletStreamCommands
+@testable import MartletServiceCommands
 
 /// The files that users give to commands.
 extension FuzzTarget {

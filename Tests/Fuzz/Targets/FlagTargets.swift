@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletFlagModel
+import MartletModel
+import MartletServiceModel
 
 /// Flag definitions, and targeting rules with their contexts.
 extension FuzzTarget {

@@ -1,7 +1,6 @@
-import MartletBytes
 import MartletController
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 
 @testable import MartletEtcdFront
 
@@ -19,7 +18,11 @@ extension FuzzTarget {
             path: "/etcdserverpb.KV/Put",
             timeoutNanoseconds: 5,
             metadata: metadata,
-            caller: Caller(identity: Identity(user: "ann"), credential: .certificate, host: "::1")
+            caller: MartletEtcdFront.Caller(
+                identity: Identity(user: "ann"),
+                credential: .certificate,
+                host: "::1"
+            )
         )
         let request = ForwardedRequest(call: 1, content: .open(open)).encoded
         let response = ForwardedResponse(

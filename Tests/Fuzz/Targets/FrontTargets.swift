@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletEnvironment
-import MartletEtcdHTTP
 import MartletEtcdWire
 import MartletModel
+import MartletNode
 import MartletNodeRuntime
 import NIOCore
 import NIOEmbedded

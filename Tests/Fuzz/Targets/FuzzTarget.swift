@@ -6,7 +6,7 @@
 // encoded and decoded again, a stream must mean the same in one piece and byte by byte, and what
 // decoding holds must stay in proportion to what came.
 
-public import MartletBytes
+public import MartletModel
 
 /// One decoder under attack.
 public struct FuzzTarget: Sendable {

@@ -1,6 +1,6 @@
-import MartletBytes
+import MartletModel
 
-@testable import MartletHTTP2Wire
+@testable import MartletEtcdWire
 
 /// A whole connection of HTTP/2, fed in fragments.
 extension FuzzTarget {
@@ -13,7 +13,7 @@ extension FuzzTarget {
         run.expect(whole.output == pieces.output, "fragments changed what a client is told")
         for conversation in [whole, pieces] {
             run.expect(
-                conversation.connection.reader.pending.count <= Limits.frameBytesMax + 9,
+                conversation.connection.reader.pending.count <= HTTP2Limits.frameBytesMax + 9,
                 "more than a frame is held"
             )
         }

@@ -1,11 +1,9 @@
-import MartletBytes
 import MartletEtcdWire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 
-@testable import MartletEtcdSnapshot
 @testable import MartletGroups
+@testable import MartletMirroring
 
 /// Snapshots that a user imports, and the steps that a client sends of them.
 ///

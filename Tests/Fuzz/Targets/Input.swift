@@ -1,4 +1,4 @@
-import MartletBytes
+import MartletModel
 
 /// Reads a fuzzer's bytes as choices; at their end every choice is zero.
 struct Choices {

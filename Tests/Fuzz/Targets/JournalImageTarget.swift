@@ -1,8 +1,7 @@
-import MartletBytes
+import MartletCheckers
 import MartletEnvironment
-import MartletJournal
 import MartletModel
-import MartletTestSupport
+import MartletStorage
 
 /// Journals as the real code writes them, damaged as the input says, and opened again.
 extension FuzzTarget {

@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletKafkaWire
+import MartletModel
 
 // The folder Kafka holds links to what the unit tests of KafkaWire make random messages with.
 

@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletCryptography
-import MartletSASLWire
+import MartletKafkaWire
+import MartletModel
 
 /// What anybody may say on Kafka's port before a login.
 ///

@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletModel
 import MartletStreams
 
-@testable import MartletMetering
+@testable import MartletMonitoring
 
 /// The notes that carry audit and usage records to their leader, and the audit records themselves.
 extension FuzzTarget {

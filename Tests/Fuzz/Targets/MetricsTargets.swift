@@ -1,9 +1,7 @@
-import MartletBytes
 import MartletController
 import MartletModel
-import MartletSessions
 
-@testable import MartletClusterMetrics
+@testable import MartletNodeRuntime
 
 /// The notes with which a scrape asks other nodes for end offsets, and those that report load.
 extension FuzzTarget {

@@ -1,10 +1,9 @@
-import MartletAdministration
-import MartletBytes
 import MartletController
 import MartletEtcdFront
 import MartletKafkaWire
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
+import MartletOperations
 
 @testable import MartletKafkaFront
 

@@ -1,11 +1,10 @@
-import MartletBytes
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
 import NIOCore
 
-@testable import MartletControlPlane
-@testable import MartletTransport
+@testable import MartletGroups
+@testable import MartletSystemEnvironment
 
 /// What another node of the cluster, or whoever reaches its port, may send.
 extension FuzzTarget {

@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletRESPWire
+import MartletFormats
+import MartletModel
 
 let rdbTargets: [FuzzTarget] = [
     // Compression expands 88 times, and then a number of two bytes becomes an array in a list's slice.

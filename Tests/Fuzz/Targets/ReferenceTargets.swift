@@ -1,7 +1,6 @@
-import MartletBytes
-import MartletJournal
+import MartletModel
 
-@testable import MartletSegments
+@testable import MartletStorage
 
 /// A segment's references to journal files; the target adds the checksums, which a fuzzer cannot guess.
 extension FuzzTarget {

@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletClient
+import MartletModel
 
 /// The SDK's parser of Confluent's wire format.
 extension FuzzTarget {

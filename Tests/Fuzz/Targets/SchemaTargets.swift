@@ -1,5 +1,4 @@
-import MartletBytes
-import MartletJSON
+import MartletModel
 import MartletSchemas
 
 /// The schemas that users register, and the records that are decoded with them.

@@ -1,7 +1,7 @@
-import MartletBytes
-import MartletCacheScripts
+import MartletCacheStore
 import MartletController
-import MartletRESPWire
+import MartletFormats
+import MartletModel
 
 let scriptTargets: [FuzzTarget] = [
     // The input is both a script, and data for the libraries that parse.

@@ -1,9 +1,6 @@
-import MartletBytes
-import MartletCoordinatorService
-import MartletCoordinators
 import MartletKafkaWire
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 import MartletStreams
 
 /// The commands and peer messages of share groups; the chunk targets reach their snapshots.

@@ -1,14 +1,11 @@
-import MartletBytes
 import MartletController
 import MartletCryptography
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletRaftCore
 
-@testable import MartletControlPlane
 @testable import MartletGroups
-@testable import MartletJournal
+@testable import MartletStorage
 
 /// What a node reads from its own disk, which may be damaged, and what its log holds.
 extension FuzzTarget {
@@ -301,7 +298,7 @@ extension FuzzTarget {
     private static func snapshotHead(_ input: ByteSlice, _ run: FuzzRun) {
         _ = SnapshotFoot.isIntact(input)
         let promised = SnapshotHead.metadataByteCount(input)
-        // Journal's `Limits.metadataBytesMax`; a class hides the module's name.
+        // `JournalLimits.metadataBytesMax`
         run.expect(promised <= 1 << 20, "\(promised) bytes to be read")
         let length = SnapshotHead.fixedByteCount + promised
         for bytes in [input, input[0..<min(length, input.count)].sealed] {

@@ -1,7 +1,6 @@
-import MartletBytes
 import MartletCompression
 import MartletModel
-import MartletSegments
+import MartletStorage
 import MartletStreams
 
 /// What Kafka's clients send as records, and what a partition's log and snapshots hold.

@@ -1,7 +1,6 @@
-import MartletBytes
 import MartletModel
+import MartletNodeRuntime
 import MartletStreams
-import MartletTiering
 
 /// The commands, indexes and manifests of tiered storage.
 extension FuzzTarget {

@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletTraceWire
+import MartletFormats
+import MartletModel
 
 /// The trace context that callers send, and the responses of a collector.
 extension FuzzTarget {

@@ -1,7 +1,7 @@
-import MartletBytes
 import MartletController
-import MartletNodeClient
-import MartletSessions
+import MartletModel
+import MartletNodeRuntime
+import MartletOperations
 
 @testable import MartletKafkaFront
 

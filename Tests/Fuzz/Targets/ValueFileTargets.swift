@@ -1,7 +1,7 @@
-import MartletBytes
 import MartletKeyspace
+import MartletModel
 
-@testable import MartletValueFiles
+@testable import MartletStorage
 
 /// The parts of a value file and of its listing, as if their checksums were right.
 extension FuzzTarget {

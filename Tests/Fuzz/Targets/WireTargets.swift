@@ -1,6 +1,6 @@
-import MartletBytes
+import MartletModel
 
-@testable import MartletHTTP2Wire
+@testable import MartletEtcdWire
 
 /// HTTP/2 and gRPC, below the messages.
 extension FuzzTarget {

@@ -1,7 +1,7 @@
-import MartletBytes
 import MartletEtcdWire
+import MartletModel
 import MartletServiceModel
-import MartletXDSProtocol
+import MartletServices
 
 /// A discovery request, and the session that it starts.
 extension FuzzTarget {

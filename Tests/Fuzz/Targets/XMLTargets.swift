@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletCloudStorage
+import MartletModel
+import MartletRemote
 
 /// The responses of an S3 server.
 extension FuzzTarget {

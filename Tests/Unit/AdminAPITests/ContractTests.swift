@@ -1,5 +1,5 @@
-import MartletAPIKit
-import MartletJSON
+import MartletModel
+import MartletOperations
 import Testing
 
 @testable import MartletAdminAPI

@@ -1,12 +1,10 @@
-import MartletAPIKit
-import MartletBytes
+import MartletCheckers
 import MartletClientCore
-import MartletModel
-import MartletTestSupport
+import MartletOperations
 import Testing
 
 @testable import MartletAdminAPI
-@testable import MartletRecords
+@testable import MartletModel
 @testable import MartletStreams
 
 @Suite struct RecordScanTests {

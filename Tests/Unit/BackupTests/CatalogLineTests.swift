@@ -1,6 +1,6 @@
 import FoundationEssentials
-import MartletBytes
-import MartletUserInput
+import MartletHost
+import MartletModel
 import Testing
 
 @testable import MartletBackup

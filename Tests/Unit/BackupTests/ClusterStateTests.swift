@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletController
-import MartletObjectStorage
+import MartletModel
+import MartletRemote
 import Testing
 
 @testable import MartletBackup

@@ -1,9 +1,7 @@
-import MartletBytes
+import MartletCheckers
+import MartletFormats
 import MartletKeyspace
-import MartletKeyspaceModel
-import MartletKeyspaceWire
 import MartletModel
-import MartletTestSupport
 import Testing
 
 @testable import MartletBackup

@@ -1,6 +1,6 @@
-import MartletBytes
-import MartletObjectStorage
-import MartletUserInput
+import MartletHost
+import MartletModel
+import MartletRemote
 import Synchronization
 
 @testable import MartletBackup

@@ -1,8 +1,7 @@
-import MartletBytes
+import MartletHost
 import MartletKafkaWire
 import MartletModel
 import MartletStreams
-import MartletUserInput
 import Testing
 
 @testable import MartletBackup

@@ -1,5 +1,5 @@
 import FoundationEssentials
-import MartletUserInput
+import MartletHost
 import Testing
 
 @testable import MartletBackup

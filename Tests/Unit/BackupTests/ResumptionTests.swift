@@ -1,6 +1,5 @@
-import MartletBytes
 import MartletModel
-import MartletObjectStorage
+import MartletRemote
 import MartletStreams
 import Synchronization
 import Testing

@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletController
-import MartletRESPWire
+import MartletFormats
+import MartletModel
 import Testing
 
 @testable import MartletCacheStore

@@ -1,7 +1,6 @@
-import MartletBytes
 import MartletController
+import MartletFormats
 import MartletModel
-import MartletRESPWire
 import Testing
 
 @testable import MartletCacheStore

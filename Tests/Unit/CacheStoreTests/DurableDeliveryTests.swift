@@ -1,7 +1,6 @@
-import MartletBytes
+import MartletFormats
 import MartletKeyspace
 import MartletModel
-import MartletRESPWire
 import Testing
 
 @testable import MartletCacheStore

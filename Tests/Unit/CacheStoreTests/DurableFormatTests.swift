@@ -1,8 +1,6 @@
-import MartletBytes
+import MartletFormats
 import MartletKeyspace
-import MartletKeyspaceWire
 import MartletModel
-import MartletRESPWire
 import Testing
 
 @testable import MartletCacheStore

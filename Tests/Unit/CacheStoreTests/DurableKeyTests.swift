@@ -1,9 +1,7 @@
-import MartletBytes
-import MartletCacheScripts
 import MartletController
+import MartletFormats
 import MartletKeyspace
 import MartletModel
-import MartletRESPWire
 import Testing
 
 @testable import MartletCacheStore

@@ -1,10 +1,7 @@
-import MartletBytes
-import MartletCacheScripts
 import MartletController
+import MartletFormats
 import MartletKeyspace
-import MartletKeyspaceWire
 import MartletModel
-import MartletRESPWire
 import Testing
 
 @testable import MartletCacheStore

@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletRESPWire
+import MartletFormats
+import MartletModel
 import Testing
 
 @testable import MartletCacheStore

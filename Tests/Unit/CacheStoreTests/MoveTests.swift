@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletController
+import MartletFormats
 import MartletKeyspace
 import MartletModel
-import MartletRESPWire
 import Testing
 
 @testable import MartletCacheStore

@@ -1,8 +1,6 @@
-import MartletBytes
-import MartletCacheScripts
 import MartletController
+import MartletFormats
 import MartletModel
-import MartletRESPWire
 import Testing
 
 @testable import MartletCacheStore

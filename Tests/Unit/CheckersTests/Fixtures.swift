@@ -1,6 +1,5 @@
-import MartletBytes
 import MartletCheckers
-import MartletKeyspaceModel
+import MartletModel
 
 /// One operation at given times, answered.
 func answered(

@@ -1,6 +1,5 @@
-import MartletBytes
 import MartletCheckers
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @Suite struct LockCheckerTests {

@@ -1,6 +1,5 @@
-import MartletBytes
 import MartletCheckers
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 /// Several workloads on one keyspace, each judged for itself; and keyspaces that are large.

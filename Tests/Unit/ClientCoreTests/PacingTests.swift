@@ -1,6 +1,5 @@
-import MartletBytes
 import MartletEtcdWire
-import MartletHTTP2Wire
+import MartletModel
 import NIOCore
 import NIOEmbedded
 import Testing

@@ -1,4 +1,4 @@
-import MartletTestSupport
+import MartletCheckers
 import Testing
 
 @Suite struct ActorIsolationTests {

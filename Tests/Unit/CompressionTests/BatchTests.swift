@@ -1,5 +1,4 @@
 import Foundation
-import MartletBytes
 import MartletCompression
 import MartletModel
 import MartletStreams

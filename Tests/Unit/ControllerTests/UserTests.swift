@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletController
 import MartletCryptography
+import MartletModel
 import Testing
 
 @Suite struct UserTests {

@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletCryptography
+import MartletModel
 import Testing
 
 /// SHA-512, HMAC and PBKDF2 by the examples of their standards.

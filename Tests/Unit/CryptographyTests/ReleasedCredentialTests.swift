@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletCryptography
+import MartletModel
 import Testing
 
 /// Values computed by the first release, which had its own SHA-2, HMAC and PBKDF2.

@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletCryptography
+import MartletModel
 import Testing
 
 @Suite struct SHA256Tests {

@@ -1,8 +1,5 @@
-import MartletBytes
 import MartletEtcdFront
 import MartletEtcdWire
-import MartletHTTP2Wire
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 

@@ -1,9 +1,5 @@
-import MartletAccess
-import MartletBytes
 import MartletEtcdWire
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
 import Testing

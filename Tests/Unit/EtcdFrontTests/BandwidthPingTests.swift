@@ -1,5 +1,5 @@
-import MartletHTTP2Wire
-import MartletSessions
+import MartletEtcdWire
+import MartletNodeRuntime
 import Testing
 
 @Suite struct BandwidthPingTests {

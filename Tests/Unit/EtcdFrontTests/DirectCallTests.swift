@@ -1,11 +1,8 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
 import MartletGroups
-import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
-import MartletSessions
 import Testing
 
 @testable import MartletEtcdFront
@@ -73,7 +70,7 @@ extension SecuredNode {
     private let watch = WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "k")))
 
     /// The counts select a small reply, a large one, and a range that a worker reads.
-    @Test(arguments: [1, 3], [1, 100, Limits.keysReadOnLoopMax + 1])
+    @Test(arguments: [1, 3], [1, 100, MartletEtcdFront.Limits.keysReadOnLoopMax + 1])
     func aLocalResponseEqualsAClientsAndIsNotEncoded(shardCount: Int, keyCount: Int) throws {
         let secured = try SecuredNode(shardCount: shardCount)
         for index in 0..<keyCount {

@@ -1,8 +1,6 @@
-import MartletBytes
 import MartletEtcdWire
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import MartletEtcdFront

@@ -1,12 +1,8 @@
-import MartletBytes
 import MartletEtcdWire
 import MartletGroups
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
-import MartletSessions
 import Synchronization
 import Testing
 

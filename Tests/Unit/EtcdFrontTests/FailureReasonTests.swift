@@ -1,8 +1,6 @@
-import MartletAccess
 import MartletController
 import MartletEtcdWire
 import MartletGroups
-import MartletHTTP2Wire
 import MartletKeyspace
 import MartletModel
 import Testing

@@ -1,4 +1,4 @@
-import MartletTestSupport
+import MartletCheckers
 
 /// A seeded network that loses, duplicates and delays packets.
 struct FaultyNetwork<Packet> {

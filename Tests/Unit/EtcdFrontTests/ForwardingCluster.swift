@@ -1,12 +1,9 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
 import MartletGroups
-import MartletHTTP2Wire
 import MartletModel
 import MartletNodeRuntime
 import MartletPeerWire
-import MartletSessions
 import Testing
 
 @testable import MartletEtcdFront

@@ -1,6 +1,5 @@
-import MartletBytes
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletEtcdFront

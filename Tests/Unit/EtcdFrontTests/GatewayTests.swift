@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletEtcdFront
 import MartletKeyspace
+import MartletModel
 import Testing
 
 /// Calls in JSON over HTTP/1.1.

@@ -1,10 +1,8 @@
-import MartletBytes
 import MartletEtcdFront
 import MartletEtcdWire
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
-import MartletSessions
+import MartletModel
+import MartletNodeRuntime
 import NIOCore
 import NIOEmbedded
 import Testing

@@ -1,10 +1,8 @@
-import MartletBytes
+import MartletCheckers
 import MartletEtcdFront
 import MartletEtcdWire
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
-import MartletTestSupport
+import MartletModel
 import Testing
 
 /// What clients send that no client should; nothing of it may trap or stay behind.

@@ -1,7 +1,4 @@
-import MartletBytes
 import MartletEtcdWire
-import MartletHTTP2Wire
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 

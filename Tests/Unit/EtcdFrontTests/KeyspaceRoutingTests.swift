@@ -1,11 +1,8 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletEtcdFront

@@ -1,9 +1,6 @@
-import MartletBytes
 import MartletEtcdFront
 import MartletEtcdWire
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 

@@ -1,11 +1,7 @@
-import MartletBytes
 import MartletEtcdWire
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
-import MartletSessions
 import NIOEmbedded
 import Testing
 

@@ -1,10 +1,7 @@
-import MartletBytes
 import MartletController
 import MartletEtcdFront
 import MartletEtcdWire
 import MartletGroups
-import MartletHTTP2Wire
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 

@@ -1,10 +1,8 @@
-import MartletBytes
 import MartletEtcdFront
 import MartletEtcdWire
 import MartletGroups
-import MartletKeyspaceModel
 import MartletModel
-import MartletTelemetry
+import MartletNodeRuntime
 import Testing
 
 @Suite struct MetricsTests {

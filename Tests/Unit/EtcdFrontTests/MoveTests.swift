@@ -1,10 +1,7 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
 import MartletGroups
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
 import Testing

@@ -1,21 +1,17 @@
 import Glibc
-import MartletBytes
 import MartletController
 import MartletEnvironment
 import MartletEtcdWire
 import MartletGroups
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
 import MartletPeerWire
 import MartletRaftCore
-import MartletSessions
-import MartletTelemetry
 import Synchronization
 
 @testable import MartletEtcdFront
-@testable import MartletReplication
+@testable import MartletStorage
 
 /// A node with the etcd front on the real runtime, in memory and on a manual clock.
 final class Node {

@@ -1,8 +1,6 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
-import MartletHTTP2Wire
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import MartletEtcdFront

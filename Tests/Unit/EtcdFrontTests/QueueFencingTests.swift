@@ -1,9 +1,6 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
 import MartletGroups
-import MartletHTTP2Wire
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 

@@ -1,6 +1,5 @@
-import MartletBytes
-import MartletHTTP2Wire
-import MartletKeyspaceModel
+import MartletEtcdWire
+import MartletModel
 import Testing
 
 @testable import MartletEtcdFront

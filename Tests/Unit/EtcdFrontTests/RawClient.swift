@@ -1,5 +1,5 @@
 import MartletEtcdFront
-import MartletEtcdHTTP
+import MartletNode
 import NIOCore
 import NIOEmbedded
 

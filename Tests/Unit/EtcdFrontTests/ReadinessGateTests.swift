@@ -1,14 +1,11 @@
-import MartletBytes
 import MartletEtcdWire
 import MartletGroups
-import MartletHTTP2Wire
-import MartletKeyspaceModel
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletEtcdFront
-@testable import MartletReplication
+@testable import MartletStorage
 
 @Suite struct ReadinessGateTests {
     private static let read = RangeRequest(key: "k", serializable: true)

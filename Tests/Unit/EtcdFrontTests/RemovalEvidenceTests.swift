@@ -1,4 +1,4 @@
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import MartletEtcdFront

@@ -1,13 +1,9 @@
-import MartletBytes
 import MartletController
 import MartletCryptography
 import MartletEtcdWire
 import MartletGroups
-import MartletHTTP2Wire
-import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
-import MartletSessions
 import Testing
 
 @testable import MartletEtcdFront

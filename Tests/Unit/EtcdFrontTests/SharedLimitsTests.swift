@@ -1,8 +1,6 @@
-import MartletBytes
 import MartletEtcdWire
-import MartletHTTP2Wire
-import MartletKeyspaceModel
-import MartletSessions
+import MartletModel
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletEtcdFront

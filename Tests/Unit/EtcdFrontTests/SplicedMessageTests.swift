@@ -1,6 +1,5 @@
-import MartletBytes
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import MartletEtcdFront

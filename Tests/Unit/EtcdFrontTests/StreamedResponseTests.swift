@@ -1,10 +1,7 @@
-import MartletBytes
 import MartletCryptography
 import MartletEtcdWire
 import MartletGroups
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 

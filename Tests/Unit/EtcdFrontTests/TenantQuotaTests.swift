@@ -1,9 +1,7 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
-import MartletHTTP2Wire
-import MartletKeyspaceModel
-import MartletSessions
+import MartletModel
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletEtcdFront

@@ -1,12 +1,8 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
 import MartletGroups
-import MartletHTTP2Wire
-import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
-import MartletSessions
 import Testing
 
 @testable import MartletEtcdFront

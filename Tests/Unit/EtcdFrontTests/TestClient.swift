@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletEtcdFront
 import MartletEtcdWire
-import MartletHTTP2Wire
-import MartletSessions
+import MartletModel
+import MartletNodeRuntime
 
 /// A gRPC client on the other end of a connection, with HTTP/2 of its own.
 final class TestClient: HTTP2EventSink {

@@ -1,8 +1,6 @@
-import MartletBytes
 import MartletEtcdFront
 import MartletEtcdWire
-import MartletHTTP2Wire
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 /// Users of Kafka's port, by gRPC.

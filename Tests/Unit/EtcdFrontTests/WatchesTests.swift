@@ -1,9 +1,7 @@
-import MartletBytes
 import MartletEtcdWire
-import MartletHTTP2Wire
 import MartletKeyspace
-import MartletKeyspaceModel
-import MartletSessions
+import MartletModel
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletEtcdFront

@@ -1,7 +1,5 @@
-import MartletBytes
 import MartletEtcdWire
-import MartletHTTP2Wire
-import MartletKeyspaceModel
+import MartletModel
 import MartletNodeRuntime
 import Testing
 

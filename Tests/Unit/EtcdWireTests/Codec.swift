@@ -1,6 +1,5 @@
-import MartletBytes
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 
 /// Decodes and encodes a message by its name.
 struct Codec: Sendable {

@@ -1,7 +1,6 @@
-import MartletBytes
+import MartletCheckers
 import MartletEtcdWire
-import MartletKeyspaceModel
-import MartletTestSupport
+import MartletModel
 import Testing
 
 @Suite struct HostileInputTests {

@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletEtcdWire
+import MartletModel
 import Testing
 
 /// Whether the descriptors are right, protobuf's own library says in `make conformance`.

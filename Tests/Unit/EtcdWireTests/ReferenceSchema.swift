@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletTestSupport
+import MartletCheckers
+import MartletModel
 
 /// The reference text, read: a second, slow and simple codec to hold the generated one against.
 struct ReferenceSchema {

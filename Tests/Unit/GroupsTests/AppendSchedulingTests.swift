@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletController
 import MartletGroups
-import MartletJournal
 import MartletModel
+import MartletStorage
 import Testing
 
 @Suite struct AppendSchedulingTests {

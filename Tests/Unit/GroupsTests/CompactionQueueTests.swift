@@ -1,15 +1,12 @@
 import Foundation
-import MartletBytes
-import MartletJournal
 import MartletModel
 import MartletRaftCore
-import MartletSegments
+import MartletStorage
 import MartletStreams
 import MartletSystemEnvironment
 import Testing
 
 @testable import MartletGroups
-@testable import MartletPartitionService
 
 /// Partitions that are to be compacted, one after the other.
 @Suite final class CompactionQueueTests {

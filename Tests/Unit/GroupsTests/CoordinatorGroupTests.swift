@@ -1,8 +1,7 @@
-import MartletBytes
-import MartletCoordinators
 import MartletGroups
 import MartletModel
 import MartletRaftCore
+import MartletStreams
 import Testing
 
 /// What a coordinator's leader has decided is no other leader's to propose.

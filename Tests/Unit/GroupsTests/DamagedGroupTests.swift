@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletGroups
-import MartletJournal
 import MartletModel
 import MartletRaftCore
+import MartletStorage
 import Testing
 
 /// What no replica has any more stops its group, with a word, and no other.

@@ -1,10 +1,9 @@
-import MartletBytes
 import MartletController
 import MartletGroups
-import MartletJournal
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
+import MartletStorage
 import Testing
 
 /// What a node whose journal has lost something makes of groups that it does not find on its disk.

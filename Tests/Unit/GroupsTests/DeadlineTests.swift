@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletGroups
 import MartletKeyspace
 import MartletModel

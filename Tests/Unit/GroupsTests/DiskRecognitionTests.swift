@@ -1,11 +1,9 @@
-import MartletBytes
 import MartletController
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
 import Testing
 
-@testable import MartletControlPlane
 @testable import MartletGroups
 
 /// A node whose disk has forgotten promises is told so by the others before it can make new ones.

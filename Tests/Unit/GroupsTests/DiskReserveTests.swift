@@ -1,10 +1,8 @@
-import MartletBytes
 import MartletController
 import MartletModel
 import Testing
 
 @testable import MartletGroups
-@testable import MartletPartitionService
 
 @Suite struct DiskReserveTests {
     @Test func recordsCountTwiceUntilAMeasurementReflectsThem() {

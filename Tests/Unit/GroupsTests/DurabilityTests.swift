@@ -1,11 +1,9 @@
-import MartletBytes
 import MartletController
 import MartletModel
 import MartletStreams
 import Testing
 
 @testable import MartletGroups
-@testable import MartletPartitionService
 
 /// Producers that do not wait for the disks.
 @Suite struct DurabilityTests {

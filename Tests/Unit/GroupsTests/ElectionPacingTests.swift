@@ -1,8 +1,6 @@
-import MartletBytes
 import MartletController
 import MartletGroups
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore

@@ -1,12 +1,10 @@
-import MartletBytes
 import MartletController
-import MartletCoordinators
 import MartletEtcdWire
-import MartletJournal
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletRaftCore
+import MartletStorage
+import MartletStreams
 import Testing
 
 @testable import MartletGroups

@@ -1,9 +1,7 @@
 import Foundation
-import MartletBytes
-import MartletJournal
 import MartletModel
 import MartletRaftCore
-import MartletSegments
+import MartletStorage
 import MartletStreams
 import MartletSystemEnvironment
 import Testing

@@ -1,8 +1,6 @@
-import MartletBytes
 import MartletGroups
-import MartletJournal
 import MartletModel
-import MartletReplication
+import MartletStorage
 import Testing
 
 @Suite struct KeyBatchingTests {

@@ -1,10 +1,8 @@
-import MartletBytes
+import MartletCheckers
 import MartletCryptography
 import MartletGroups
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
-import MartletTestSupport
 import Testing
 
 @Suite struct KeyspaceFileTests {

@@ -1,12 +1,10 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
 import MartletGroups
-import MartletJournal
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletRaftCore
+import MartletStorage
 import Testing
 
 /// Groups that come and go by the control group's log.

@@ -1,12 +1,9 @@
 import Foundation
-import MartletAccess
-import MartletBytes
+import MartletCheckers
 import MartletController
 import MartletEtcdWire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
-import MartletTestSupport
 import Testing
 
 @testable import MartletGroups

@@ -1,11 +1,8 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 
-@testable import MartletControlPlane
 @testable import MartletGroups
 
 /// Nodes of two versions in one cluster.

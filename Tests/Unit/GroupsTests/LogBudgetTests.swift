@@ -1,12 +1,11 @@
-import MartletBytes
 import MartletController
-import MartletCoordinators
 import MartletGroups
 import MartletModel
 import MartletRaftCore
+import MartletStreams
 import Testing
 
-@testable import MartletReplication
+@testable import MartletStorage
 
 struct LogBudgetTests {
     private static let limitBytes = 40_000

@@ -1,16 +1,12 @@
-import MartletBytes
-import MartletControlPlane
 import MartletController
-import MartletCoordinators
 import MartletEtcdWire
 import MartletGroups
-import MartletKeyspaceModel
 import MartletModel
 import MartletRaftCore
-import MartletSegments
+import MartletStreams
 import Testing
 
-@testable import MartletReplication
+@testable import MartletStorage
 
 struct LogThrottleTests {
     enum Fault: CaseIterable { case fails, hangs }

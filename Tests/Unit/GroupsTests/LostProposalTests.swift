@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletGroups
 import MartletModel
 import MartletRaftCore

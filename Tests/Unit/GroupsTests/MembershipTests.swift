@@ -1,6 +1,4 @@
-import MartletBytes
 import MartletController
-import MartletGroups
 import MartletModel
 import MartletRaftCore
 import Testing

@@ -1,11 +1,9 @@
-import MartletBytes
 import MartletController
-import MartletGroups
 import MartletModel
 import MartletStreams
 import Testing
 
-@testable import MartletPartitionService
+@testable import MartletGroups
 
 struct PartitionStateMemoryTests {
     private static let day: Int64 = 86_400_000

@@ -1,17 +1,13 @@
-import MartletBytes
 import MartletController
 import MartletEnvironment
-import MartletJournal
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
-import MartletSegments
 import MartletStreams
 import Testing
 
 @testable import MartletGroups
-@testable import MartletPartitionService
-@testable import MartletReplication
+@testable import MartletStorage
 
 /// A partition that is sent to a follower that lacks it, while producers go on.
 @Suite struct PartitionTransferTests {

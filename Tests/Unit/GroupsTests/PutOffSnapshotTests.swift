@@ -1,14 +1,11 @@
-import MartletBytes
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
-import MartletSegments
 import MartletStreams
 import Testing
 
 @testable import MartletGroups
-@testable import MartletPartitionService
-@testable import MartletReplication
+@testable import MartletStorage
 
 /// Flushes without snapshots, and what makes a partition take the one that it owes.
 @Suite struct PutOffSnapshotTests {

@@ -1,8 +1,6 @@
-import MartletBytes
 import MartletEtcdWire
 import MartletGroups
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletRaftCore
 import Testing

@@ -2,7 +2,6 @@ import MartletModel
 import Testing
 
 @testable import MartletGroups
-@testable import MartletPartitionService
 
 /// From when on partitions are flushed for the memory's sake.
 @Suite struct RecordMemoryTests {

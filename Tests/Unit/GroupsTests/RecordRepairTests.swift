@@ -1,11 +1,10 @@
-import MartletBytes
 import MartletController
 import MartletModel
-import MartletSegments
+import MartletStorage
 import MartletStreams
 import Testing
 
-@testable import MartletPartitionService
+@testable import MartletGroups
 
 /// The decisions of a repair: where to look, what to take, and what stands in for lost records.
 @Suite struct RecordRepairTests {

@@ -1,8 +1,6 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletRaftCore
 import Testing

@@ -1,7 +1,7 @@
+import MartletCheckers
 import MartletController
 import MartletGroups
 import MartletModel
-import MartletTestSupport
 import Testing
 
 /// A shard's tables follow the groups that exist, not those that have ever existed.

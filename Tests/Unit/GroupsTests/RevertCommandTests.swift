@@ -1,10 +1,8 @@
-import MartletBytes
 import MartletEtcdWire
+import MartletGroups
 import MartletKeyspace
-import MartletKeyspaceModel
-import MartletKeyspaceService
 import MartletModel
-import MartletReplication
+import MartletStorage
 import Testing
 
 @Suite struct RevertCommandTests {

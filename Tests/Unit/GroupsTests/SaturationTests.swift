@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletController
 import MartletModel
 import MartletPeerWire
@@ -7,8 +6,7 @@ import MartletStreams
 import Testing
 
 @testable import MartletGroups
-@testable import MartletPartitionService
-@testable import MartletReplication
+@testable import MartletStorage
 
 /// Three nodes, of which one is always the last to sync; node 1 leads the partition.
 @Suite struct SaturationTests {

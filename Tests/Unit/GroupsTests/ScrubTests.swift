@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletEnvironment
 import MartletGroups
-import MartletJournal
 import MartletModel
+import MartletStorage
 import Testing
 
 /// A shard reads its cold data again, and writes anew what has rotted.

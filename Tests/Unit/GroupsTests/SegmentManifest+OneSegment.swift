@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletSegments
+import MartletModel
+import MartletStorage
 
 extension SegmentManifest {
     /// One segment of 900 bytes with all records up to `end`.

@@ -1,13 +1,11 @@
-import MartletBytes
 import MartletController
 import MartletEtcdWire
 import MartletGroups
-import MartletJournal
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
+import MartletStorage
 import MartletStreams
 
 /// Shards that talk to each other at once and whose journals are always durable, unless told

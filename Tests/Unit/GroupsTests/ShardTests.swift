@@ -1,7 +1,5 @@
-import MartletBytes
 import MartletController
 import MartletGroups
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 
@@ -19,7 +17,7 @@ import Testing
     @Test func aCommandThatFitsNoFrameIsRefused() {
         let cluster = ShardCluster(nodes: 1)
         let leader = cluster.electLeader()
-        let value = ByteSlice([UInt8](repeating: 0, count: MartletGroups.Limits.commandBytesMax))
+        let value = ByteSlice([UInt8](repeating: 0, count: ShardLimits.commandBytesMax))
         cluster.put("a", value, at: leader, as: 1)
         cluster.settle()
         #expect(cluster.answer(at: leader, to: 1) == "commandTooLarge")

@@ -1,11 +1,10 @@
 import Foundation
-import MartletBytes
 import MartletModel
 import MartletSystemEnvironment
 import Testing
 
 @testable import MartletGroups
-@testable import MartletReplication
+@testable import MartletStorage
 
 @Suite struct SleepFileTests {
     /// Format 1: `first`, then `second`.

@@ -1,11 +1,10 @@
-import MartletBytes
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
 import Testing
 
 @testable import MartletGroups
-@testable import MartletReplication
+@testable import MartletStorage
 
 /// A node that comes back and lacks the snapshots of many partitions.
 @Suite struct SnapshotQueueTests {
@@ -98,7 +97,7 @@ import Testing
     }
 
     @Test func aHalfSentPartitionGoesBeforeAKeyspace() throws {
-        let chunkBytes = Limits.snapshotChunkBytes
+        let chunkBytes = ShardLimits.snapshotChunkBytes
         let slow = Self(bytesPerSecond: chunkBytes)
         let (partition, mark) = try #require(slow.begun().first)
         let node = slow.cluster[1]
@@ -136,7 +135,7 @@ import Testing
 
     @Test func groupsTakeTurnsAtTheThrottle() throws {
         var settings = ShardSettings()
-        settings.snapshotBytesPerSecond = Limits.snapshotChunkBytes
+        settings.snapshotBytesPerSecond = ShardLimits.snapshotChunkBytes
         let cluster = ShardCluster(nodes: 3, settings: settings)
         cluster.tick()
         let (node, engine) = (cluster[1], cluster[1].shard.engine)
@@ -161,7 +160,7 @@ import Testing
 
     /// A chunk's worth a second.
     @Test func theThrottleCountsWhatIsSent() throws {
-        let slow = Self(bytesPerSecond: Limits.snapshotChunkBytes)
+        let slow = Self(bytesPerSecond: ShardLimits.snapshotChunkBytes)
         let sent = slow.begun()
         let (group, mark) = try #require(sent.first)
         #expect(sent.count == 1)

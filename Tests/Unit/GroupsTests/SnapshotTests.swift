@@ -1,9 +1,8 @@
-import MartletBytes
 import MartletGroups
-import MartletJournal
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
+import MartletStorage
 import Testing
 
 @Suite struct SnapshotTests {

@@ -1,19 +1,15 @@
 import Foundation
-import MartletBytes
 import MartletController
 import MartletEnvironment
-import MartletJournal
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletRaftCore
-import MartletSegments
+import MartletStorage
 import MartletStreams
 import MartletSystemEnvironment
 import Testing
 
 @testable import MartletGroups
-@testable import MartletPartitionService
 
 /// The storage threads on a real disk.
 @Suite final class StorageThreadTests {
@@ -93,7 +89,7 @@ import Testing
 
     @Test func fewPartitionsWithManyRecordsAreSavedTogether() throws {
         var builder = BatchBuilder()
-        let value = [UInt8](repeating: 1, count: Limits.recordBytesSavedTogether / 32)
+        let value = [UInt8](repeating: 1, count: ShardLimits.recordBytesSavedTogether / 32)
         builder.add(key: nil, value: ByteSlice(value), timestamp: 0)
         var partition = Partition()
         _ = try partition.append(builder.batch, epoch: LeaderEpoch(1), at: .zero).get()
@@ -140,7 +136,7 @@ import Testing
     }
 
     @Test func leasesBeyondOneChunkGoIntoFurtherOnes() throws {
-        let count = Int64(Limits.snapshotLeasesPerChunk) + 10
+        let count = Int64(ShardLimits.snapshotLeasesPerChunk) + 10
         var keyspace = Keyspace()
         for id in 1...count {
             _ = keyspace.apply(.leaseGrant(LeaseGrantRequest(ttl: 60, id: id)), at: .zero)
@@ -180,7 +176,7 @@ import Testing
         let thread = SnapshotThread(try store("groups"))
         let completions = thread.run(jobs)
         #expect(completions.count == jobs.count)
-        let reader = RecordReader(on: SystemDisk(root: folder.path), in: "groups")
+        let reader = LocalRecordReader(on: SystemDisk(root: folder.path), in: "groups")
         for (number, completion) in completions.enumerated() {
             guard case .snapshotSaved(let group, _, _, let segments, _) = completion else {
                 Issue.record("not saved: \(completion)")
@@ -237,7 +233,7 @@ import Testing
             waiter: .none,
             segments: segments
         )
-        let outcome = RecordReader(on: SystemDisk(root: folder.path), in: "groups").run(read)
+        let outcome = LocalRecordReader(on: SystemDisk(root: folder.path), in: "groups").run(read)
         #expect(try outcome.found.get().fetchedBytes / 9_000 == batchCount)
         #expect(outcome.suspect != nil)
     }

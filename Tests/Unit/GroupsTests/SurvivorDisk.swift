@@ -1,9 +1,8 @@
 import Foundation
-import MartletBytes
 import MartletEnvironment
-import MartletJournal
 import MartletModel
 import MartletRaftCore
+import MartletStorage
 import MartletSystemEnvironment
 
 @testable import MartletGroups

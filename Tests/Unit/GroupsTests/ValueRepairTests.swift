@@ -1,19 +1,16 @@
 import Foundation
-import MartletBytes
 import MartletEnvironment
 import MartletEtcdWire
-import MartletJournal
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
+import MartletStorage
 import MartletSystemEnvironment
 import Synchronization
 import Testing
 
 @testable import MartletGroups
-@testable import MartletKeyspaceService
 
 /// Three shards with real value files and no cache; node `victim` does not lead.
 @Suite final class ValueRepairTests {

@@ -1,9 +1,8 @@
-import MartletBytes
 import MartletGroups
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
-import MartletReplication
+import MartletStorage
 import Testing
 
 @Suite struct WitnessedReadTests {

@@ -1,14 +1,13 @@
-import MartletBytes
 import MartletCheckers
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import MartletHistoryCheck
 
 @Suite struct RecordTests {
-    private func record(_ line: String) throws(DecodeError) -> Record {
-        try Record(Array(line.utf8)[...])
+    private func record(_ line: String) throws(DecodeError) -> MartletHistoryCheck.Record {
+        try MartletHistoryCheck.Record(Array(line.utf8)[...])
     }
 
     @Test func aCallIsRead() throws {

@@ -1,7 +1,6 @@
-import MartletBytes
 import MartletCheckers
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import MartletHistoryCheck

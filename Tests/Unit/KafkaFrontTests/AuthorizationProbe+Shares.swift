@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletController
 import MartletKafkaWire
+import MartletModel
 
 extension ProbeTarget {
     var shareGroups: [Probe] {

@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletController
 import MartletKafkaWire
+import MartletModel
 import MartletNodeRuntime
-import MartletSessions
 import Testing
 
 @testable import MartletKafkaFront

@@ -1,11 +1,9 @@
-import MartletBytes
 import MartletController
 import MartletEnvironment
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
 import MartletNodeRuntime
-import MartletSessions
 import Testing
 
 @testable import MartletKafkaFront

@@ -1,9 +1,8 @@
-import MartletBytes
 import MartletController
-import MartletCoordinatorService
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletKafkaFront

@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletController
 import MartletKafkaFront
 import MartletKafkaWire

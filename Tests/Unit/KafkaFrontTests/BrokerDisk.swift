@@ -1,8 +1,8 @@
 import Foundation
 import MartletEnvironment
 import MartletGroups
-import MartletJournal
 import MartletNodeRuntime
+import MartletStorage
 import MartletSystemEnvironment
 
 /// A folder for a broker's snapshots and segments.
@@ -11,7 +11,7 @@ final class BrokerDisk {
         path: "broker-\(UUID().uuidString)"
     )
     private let snapshots: SnapshotThread<SystemDisk>
-    private let records: RecordReader<SystemDisk>
+    private let records: LocalRecordReader<SystemDisk>
     private(set) var readCount = 0
 
     init() throws {
@@ -19,7 +19,7 @@ final class BrokerDisk {
         let disk = SystemDisk(root: root.path)
         let store = try SnapshotStore(on: disk, in: "groups", settings: JournalSettings())
         snapshots = SnapshotThread(store)
-        records = RecordReader(on: disk, in: "groups")
+        records = LocalRecordReader(on: disk, in: "groups")
     }
 
     deinit { try? FileManager.default.removeItem(at: root) }

@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletController
 import MartletGroups
 import MartletKafkaWire
@@ -144,7 +143,7 @@ extension Broker {
             Client(broker, from: $0)
         }
         #expect(clients.map(\.isOpen) == [true, false, true, true, false, true])
-        let local = (0..<Limits.reservedLocalConnections).map { _ in
+        let local = (0..<MartletKafkaFront.Limits.reservedLocalConnections).map { _ in
             Client(broker, from: "127.0.0.1")
         }
         #expect(local.map(\.isOpen).firstIndex(of: false) == local.count - 1)

@@ -1,10 +1,8 @@
 import Foundation
-import MartletBytes
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
 import MartletNodeRuntime
-import MartletSessions
 import MartletStreams
 import Testing
 

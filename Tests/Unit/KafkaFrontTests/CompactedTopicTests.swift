@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletCompression
 import MartletKafkaWire
 import MartletModel

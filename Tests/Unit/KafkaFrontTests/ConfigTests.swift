@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletGroups
 import MartletKafkaWire
+import MartletModel
 import Testing
 
 @testable import MartletKafkaFront

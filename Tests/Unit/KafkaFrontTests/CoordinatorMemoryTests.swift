@@ -1,6 +1,6 @@
-import MartletBytes
-import MartletCoordinators
 import MartletKafkaWire
+import MartletModel
+import MartletStreams
 import Testing
 
 @testable import MartletKafkaFront

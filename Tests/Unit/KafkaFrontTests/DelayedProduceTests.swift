@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletCompression
 import MartletController
 import MartletKafkaWire

@@ -1,9 +1,8 @@
-import MartletBytes
 import MartletController
-import MartletCoordinators
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
+import MartletStreams
 import Testing
 
 @testable import MartletKafkaFront

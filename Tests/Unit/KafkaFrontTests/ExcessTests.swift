@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletController
 import MartletKafkaWire
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletKafkaFront
@@ -100,14 +99,14 @@ import Testing
         let broker = Broker(isRegistered: false)
         let client = Client(broker)
         try client.send(MetadataRequest(topics: []), version: 9)
-        for _ in 0..<2 * Limits.requestsInFlightMax {
+        for _ in 0..<2 * MartletKafkaFront.Limits.requestsInFlightMax {
             try client.send(APIVersionsRequest(), version: 0)
         }
-        #expect(broker.requestCount == Limits.requestsInFlightMax)
+        #expect(broker.requestCount == MartletKafkaFront.Limits.requestsInFlightMax)
         broker.register()
         broker.pass(milliseconds: 100)
         client.settle()
-        #expect(broker.requestCount == 2 * Limits.requestsInFlightMax + 1)
+        #expect(broker.requestCount == 2 * MartletKafkaFront.Limits.requestsInFlightMax + 1)
     }
 
     /// As many megabytes as a producer likes to have under way would fill what a partition takes.
@@ -118,7 +117,7 @@ import Testing
         let megabyte =
             [0, 3, 0, 1, 0, 0, 0, 1, 255, 255, 0, 0, 0, 0] + [UInt8](repeating: 0, count: 1 << 20)
         let length = withUnsafeBytes(of: UInt32(megabyte.count).bigEndian) { Array($0) }
-        let count = Limits.unansweredBytesMax >> 20
+        let count = MartletKafkaFront.Limits.unansweredBytesMax >> 20
         for _ in 0..<count + 4 { try client.send(length + megabyte) }
         #expect(broker.requestCount == count)
         broker.register()

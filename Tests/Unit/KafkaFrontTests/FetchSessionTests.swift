@@ -1,10 +1,9 @@
-import MartletBytes
 import MartletController
 import MartletCryptography
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 import MartletStreams
 import Testing
 
@@ -203,14 +202,20 @@ import Testing
             return cache.insert(session, partitionCount: partitions)
         }
         #expect(!insert(-1, at: .zero))
-        #expect(!insert(1, partitions: Limits.fetchSessionPartitionsMax + 1, at: .zero))
+        #expect(
+            !insert(
+                1,
+                partitions: MartletKafkaFront.Limits.fetchSessionPartitionsMax + 1,
+                at: .zero
+            )
+        )
         for id in 1...Int32(BrokerLimit.fetchSessions.defaultValue) {
             #expect(insert(id, at: .zero))
         }
-        let soon = Instant(Limits.fetchSessionNanoseconds - 1)
+        let soon = Instant(MartletKafkaFront.Limits.fetchSessionNanoseconds - 1)
         #expect(!insert(5_000, at: soon))
         cache[1, .anonymous]?.lastUsed = soon
-        #expect(insert(5_000, at: Instant(Limits.fetchSessionNanoseconds)))
+        #expect(insert(5_000, at: Instant(MartletKafkaFront.Limits.fetchSessionNanoseconds)))
         #expect(cache[1, .anonymous] != nil)
         #expect(cache[2, .anonymous] == nil)
     }
@@ -219,7 +224,7 @@ import Testing
 @Suite struct FetchSessionBudgetTests {
     @Test func idleSessionsMakeRoomForPartitions() throws {
         var settings = KafkaFrontSettings()
-        settings.fetchSessionBytesMax = 60 * Limits.fetchSessionPartitionBytes
+        settings.fetchSessionBytesMax = 60 * MartletKafkaFront.Limits.fetchSessionPartitionBytes
         let broker = Broker(settings: settings)
         try broker.create("orders", partitions: 50)
         let client = Client(broker)
@@ -232,7 +237,7 @@ import Testing
         }
         #expect(try [25, 25, 50].map(opens) == [true, true, false])
         let cache = client.front.fetches.sessionCache
-        let late = Instant(2 * Limits.fetchSessionNanoseconds)
+        let late = Instant(2 * MartletKafkaFront.Limits.fetchSessionNanoseconds)
         let session = FetchSession(.max, owner: .anonymous, usesTopicIDs: true, now: late)
         #expect(cache.insert(session, partitionCount: 50))
         #expect(cache.count == 1)

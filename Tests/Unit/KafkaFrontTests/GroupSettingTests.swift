@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletController
 import MartletKafkaWire
+import MartletModel
 import Testing
 
 @Suite struct GroupSettingTests {

@@ -1,12 +1,9 @@
-import MartletBytes
 import MartletController
 import MartletCryptography
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
 import MartletNodeRuntime
-import MartletSASLWire
-import MartletSessions
 import Testing
 
 @testable import MartletKafkaFront

@@ -1,10 +1,9 @@
-import MartletBytes
 import MartletController
 import MartletEnvironment
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletKafkaFront

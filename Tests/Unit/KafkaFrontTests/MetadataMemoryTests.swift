@@ -1,12 +1,11 @@
-import MartletBytes
 import MartletController
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 import Testing
 
-@testable import MartletAdministration
+@testable import MartletOperations
 
 struct MetadataMemoryTests {
     enum Entry: CaseIterable {

@@ -1,8 +1,8 @@
-import MartletBytes
 import MartletController
 import MartletGroups
 import MartletKafkaFront
 import MartletKafkaWire
+import MartletModel
 import Testing
 
 /// Moves and elections by Kafka's calls, as far as a broker alone shows them.

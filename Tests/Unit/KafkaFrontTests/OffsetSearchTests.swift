@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletCompression
 import MartletGroups
 import MartletKafkaWire

@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletController
 import MartletGroups
 import MartletKafkaWire

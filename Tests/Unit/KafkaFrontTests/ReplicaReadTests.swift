@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletController
 import MartletGroups
 import MartletKafkaFront
@@ -7,7 +6,7 @@ import MartletModel
 import MartletStreams
 import Testing
 
-@testable import MartletReplication
+@testable import MartletStorage
 
 /// Whom consumers read from: the leader, even one that has just been elected, or a replica in their own rack
 /// (KIP-392).

@@ -1,15 +1,14 @@
-import MartletBytes
 import MartletCompression
 import MartletController
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 import MartletStreams
 import Testing
 
 @testable import MartletKafkaFront
-@testable import MartletReplication
+@testable import MartletStorage
 
 /// The order of the pipeline's checks, and their repetition for requests that have waited.
 struct RequestPipelineTests {

@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletCompression
 import MartletKafkaWire
 import MartletModel
-import MartletSessions
+import MartletNodeRuntime
 import MartletStreams
 import Synchronization
 import Testing

@@ -1,16 +1,14 @@
-import MartletBytes
 import MartletController
-import MartletCoordinators
 import MartletCryptography
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
+import MartletNodeRuntime
 import MartletStreams
-import MartletTiering
 import Testing
 
-@testable import MartletAdministration
 @testable import MartletKafkaFront
+@testable import MartletOperations
 
 /// Every row of the tables of topic, cluster and group settings is applied, or rejects what it would ignore.
 @Suite struct SettingSweepTests {

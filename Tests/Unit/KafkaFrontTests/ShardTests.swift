@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletCompression
 import MartletController
 import MartletCryptography
@@ -6,7 +5,6 @@ import MartletGroups
 import MartletKafkaWire
 import MartletModel
 import MartletNodeRuntime
-import MartletSessions
 import MartletStreams
 import Testing
 
@@ -186,7 +184,7 @@ import Testing
         let producer = Client(broker)
         var request = produce(try batch(bytes: 1))
         request.acks = 0
-        let count = Limits.requestsInFlightMax + 10
+        let count = MartletKafkaFront.Limits.requestsInFlightMax + 10
         producer.channel.send((0..<count).flatMap { _ in producer.encode(request, version: 9) })
         producer.channel.disconnect()
         broker.pass(milliseconds: 200)

@@ -1,10 +1,8 @@
-import MartletBytes
 import MartletController
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
 import MartletNodeRuntime
-import MartletSessions
 import MartletStreams
 import Testing
 

@@ -1,7 +1,7 @@
-import MartletBytes
 import MartletController
 import MartletKafkaWire
-import MartletSessions
+import MartletModel
+import MartletNodeRuntime
 import MartletStreams
 import Testing
 
@@ -74,12 +74,12 @@ import Testing
 
     @Test func onlyWhatTheSocketTakesIsCopied() throws {
         let client = try slowClient()
-        #expect(client.channel.writtenByteCount == Limits.bytesPerBufferMax)
+        #expect(client.channel.writtenByteCount == MartletKafkaFront.Limits.bytesPerBufferMax)
         #expect(broker.responseBytes > 3 * Self.valueBytes)
         // Its next question waits, and is answered behind.
         try client.send(APIVersionsRequest(), version: 0)
         client.reads(atMost: 1)
-        #expect(client.channel.writtenByteCount == 2 * Limits.bytesPerBufferMax)
+        #expect(client.channel.writtenByteCount == 2 * MartletKafkaFront.Limits.bytesPerBufferMax)
         #expect(try batchCount(client) == nil)
         client.reads(atMost: .max)
         #expect(try batchCount(client) == 3)
@@ -96,7 +96,7 @@ import Testing
     }
 
     @Test mutating func anAnswerHasAShareOfTheRoom() throws {
-        try limit(\.responseBytesMax, to: 2_000_000 * Limits.responseBudgetShares)
+        try limit(\.responseBytesMax, to: 2_000_000 * MartletKafkaFront.Limits.responseBudgetShares)
         let client = Client(broker)
         // It is not waited for more than there is room for.
         try client.send(fetch(wait: 60_000, minBytes: 2_500_000), version: 11)

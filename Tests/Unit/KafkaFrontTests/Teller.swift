@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletCheckers
 import MartletGroups
 import MartletKafkaWire

@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletKafkaWire
 import MartletModel
 import MartletStreams

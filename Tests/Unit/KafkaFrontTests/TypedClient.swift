@@ -2,8 +2,8 @@ import MartletClientCore
 import MartletController
 import MartletKafkaFront
 import MartletKafkaWire
-import MartletNodeClient
 import MartletNodeRuntime
+import MartletOperations
 import Synchronization
 
 /// A feature's scope on a broker.

@@ -1,11 +1,10 @@
-import MartletBytes
 import MartletClientCore
 import MartletController
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
-import MartletNodeClient
 import MartletNodeRuntime
+import MartletOperations
 import MartletPeerWire
 import Testing
 

@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletKafkaFront
 import MartletKafkaWire
+import MartletModel
 import Testing
 
 /// Users by Kafka's own calls.

@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletCompression
 import MartletController
 import MartletGroups
@@ -7,8 +6,8 @@ import MartletModel
 import MartletStreams
 import Testing
 
-@testable import MartletAdministration
 @testable import MartletKafkaFront
+@testable import MartletOperations
 
 @Suite struct ValidationQueueTests {
     private let broker = Broker()

@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletKafkaWire
+import MartletModel
 import Testing
 
 /// Every message in every version.

@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletKafkaWire
+import MartletModel
 import Testing
 
 /// Bytes worked out by hand from the schema.

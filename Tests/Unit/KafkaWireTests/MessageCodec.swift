@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletKafkaWire
+import MartletModel
 
 /// A message as tests of all messages need it.
 struct MessageCodec: Sendable, CustomStringConvertible {

@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletKafkaWire
+import MartletModel
 import Testing
 
 /// What consumers of classic groups tell each other through the coordinator.

@@ -1,6 +1,6 @@
-import MartletBytes
+import MartletCheckers
 import MartletKafkaWire
-import MartletTestSupport
+import MartletModel
 
 /// A structure that can be filled with random values, for the fields that a version has.
 protocol RandomlyMade: KafkaStructure {

@@ -1,6 +1,6 @@
 import Foundation
-import MartletBytes
 import MartletKafkaWire
+import MartletModel
 import Testing
 
 /// What kafka-python encodes from Kafka's own schema files; `Tests/Conformance/kafka` writes it.

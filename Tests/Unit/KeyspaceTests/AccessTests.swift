@@ -1,6 +1,3 @@
-import MartletAccess
-import MartletBytes
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 

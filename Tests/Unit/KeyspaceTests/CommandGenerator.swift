@@ -1,8 +1,6 @@
-import MartletBytes
+import MartletCheckers
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
-import MartletTestSupport
 
 /// Random commands that meet each other: few keys, few leases, revisions near the present.
 struct CommandGenerator {

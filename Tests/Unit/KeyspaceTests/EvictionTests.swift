@@ -1,5 +1,3 @@
-import MartletBytes
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 

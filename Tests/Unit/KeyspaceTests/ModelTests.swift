@@ -1,8 +1,6 @@
-import MartletBytes
+import MartletCheckers
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
-import MartletTestSupport
 import Testing
 
 /// The keyspace against the naive one, whatever is done to both.

@@ -1,5 +1,5 @@
 import MartletKeyspace
-import MartletKeyspaceModel
+import MartletModel
 
 /// Alarms, as a list and nothing else.
 extension NaiveKeyspace {

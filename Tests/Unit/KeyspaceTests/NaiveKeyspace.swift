@@ -1,6 +1,4 @@
-import MartletBytes
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 
 /// The model: every version in one array, everything found by looking at all of it.

@@ -1,6 +1,5 @@
-import MartletBytes
+import MartletCheckers
 import MartletModel
-import MartletTestSupport
 import Testing
 
 @testable import MartletKeyspace

@@ -1,6 +1,4 @@
-import MartletBytes
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 

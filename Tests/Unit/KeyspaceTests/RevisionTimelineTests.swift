@@ -1,7 +1,5 @@
-import MartletBytes
+import MartletFormats
 import MartletKeyspace
-import MartletKeyspaceModel
-import MartletKeyspaceWire
 import MartletModel
 import Testing
 

@@ -1,6 +1,4 @@
-import MartletBytes
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 
 /// A keyspace, its watches, and what was delivered.

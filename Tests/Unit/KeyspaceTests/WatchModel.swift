@@ -1,8 +1,6 @@
-import MartletBytes
+import MartletCheckers
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
-import MartletTestSupport
 
 /// Random watches of a random history, held against that history written down.
 ///

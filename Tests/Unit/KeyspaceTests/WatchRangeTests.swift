@@ -1,8 +1,6 @@
-import MartletBytes
+import MartletCheckers
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
-import MartletTestSupport
 import Testing
 
 /// Whether a change finds its watches among many, whatever ranges they have.

@@ -1,5 +1,5 @@
 import Foundation
-import MartletJSON
+import MartletModel
 import MartletResources
 import Testing
 

@@ -1,12 +1,12 @@
 import ArgumentParser
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import Martlet
 @testable import MartletCLISupport
 @testable import MartletClusterCommands
+@testable import MartletServiceCommands
 @testable import MartletStorageCommands
-@testable import MartletStreamCommands
 
 struct ClusterCommandTests {
     private func words(_ line: String) -> [String] { line.split(separator: " ").map(String.init) }

@@ -5,8 +5,8 @@ import Testing
 @testable import Martlet
 @testable import MartletCLISupport
 @testable import MartletServerCommands
+@testable import MartletServiceCommands
 @testable import MartletStorageCommands
-@testable import MartletStreamCommands
 
 struct CommandLineTests {
     /// The parser derives each missing name by reflection, at every start of the program.

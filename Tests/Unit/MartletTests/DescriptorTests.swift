@@ -1,7 +1,7 @@
 import ArgumentParser
-import MartletAPIKit
-import MartletJSON
+import MartletModel
 import MartletNodeSettings
+import MartletOperations
 import NIOHTTP1
 import Testing
 
@@ -9,7 +9,7 @@ import Testing
 @testable import MartletAdminClient
 @testable import MartletCLISupport
 @testable import MartletClusterCommands
-@testable import MartletOperatorCore
+@testable import MartletOperator
 @testable import MartletResources
 @testable import MartletTerraformProvider
 

@@ -1,5 +1,5 @@
+import MartletModel
 import MartletNodeSettings
-import MartletKeyspaceModel
 import Testing
 
 @testable import Martlet

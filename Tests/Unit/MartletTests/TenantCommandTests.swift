@@ -1,5 +1,5 @@
 import ArgumentParser
-import MartletKeyspaceModel
+import MartletModel
 import MartletNodeSettings
 import Testing
 

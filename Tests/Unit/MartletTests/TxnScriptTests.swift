@@ -1,6 +1,5 @@
-import MartletBytes
-import MartletKeyspaceModel
-import MartletUserInput
+import MartletHost
+import MartletModel
 import Testing
 
 @testable import MartletStorageCommands

@@ -1,10 +1,7 @@
-import MartletBytes
 import MartletEtcdWire
 import MartletKeyspace
-import MartletKeyspaceModel
-import MartletKeyspaceService
 import MartletModel
-import MartletReplication
+import MartletStorage
 import Testing
 
 @testable import MartletGroups

@@ -1,8 +1,7 @@
-import MartletBytes
+import MartletCheckers
 import MartletClientCore
 import MartletKafkaWire
-import MartletKeyspaceModel
-import MartletTestSupport
+import MartletModel
 import Testing
 
 @testable import MartletMirroring

@@ -1,6 +1,6 @@
-import MartletNodeSettings
 import MartletGroups
-import MartletTelemetry
+import MartletNodeRuntime
+import MartletNodeSettings
 import Testing
 
 @Suite struct ValueTests {

@@ -1,5 +1,5 @@
 import MartletController
-import MartletSessions
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletCacheFront

@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletSessions
+import MartletModel
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletCacheFront

@@ -2,7 +2,7 @@ import MartletGroups
 import MartletModel
 import Testing
 
-@testable import MartletBackupService
+@testable import MartletServices
 
 @Suite struct CutReportTests {
     private let group = GroupID(1024)

@@ -1,13 +1,11 @@
-import MartletNodeSettings
 import MartletController
-import MartletKeyspaceModel
 import MartletModel
+import MartletNodeSettings
 import MartletPeerWire
-import MartletSystemEnvironment
 import Testing
 
 @testable import MartletNode
-@testable import MartletTransport
+@testable import MartletSystemEnvironment
 
 /// How a node enters a running cluster.
 @Suite struct JoinTests {

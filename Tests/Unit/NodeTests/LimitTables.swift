@@ -1,42 +1,30 @@
 import NIOCore
 
-@testable import MartletAPIKit
-@testable import MartletAccess
 @testable import MartletAdminAPI
-@testable import MartletAdministration
 @testable import MartletBackup
 @testable import MartletCacheFront
-@testable import MartletCacheScripts
 @testable import MartletCacheStore
 @testable import MartletCompression
 @testable import MartletController
-@testable import MartletCoordinators
-@testable import MartletDiscovery
 @testable import MartletEtcdFront
 @testable import MartletEtcdWire
-@testable import MartletFeatureFlags
-@testable import MartletFlagModel
+@testable import MartletFormats
 @testable import MartletGroups
-@testable import MartletHTTP2Wire
-@testable import MartletHTTPFront
 @testable import MartletKafkaFront
 @testable import MartletKafkaWire
 @testable import MartletKeyspace
+@testable import MartletModel
+@testable import MartletNode
 @testable import MartletNodeSettings
-@testable import MartletOIDC
-@testable import MartletPartitionService
-@testable import MartletRESPWire
+@testable import MartletOperations
 @testable import MartletRaftCore
-@testable import MartletRecords
-@testable import MartletReplication
 @testable import MartletResources
-@testable import MartletSchemaRegistry
 @testable import MartletSchemas
-@testable import MartletSegments
+@testable import MartletServiceModel
+@testable import MartletServices
+@testable import MartletStorage
 @testable import MartletStreams
 @testable import MartletSystemEnvironment
-@testable import MartletXDSFront
-@testable import MartletXDSProtocol
 
 /// The manual's tables of limits, by the name in a page's marker.
 ///
@@ -45,8 +33,8 @@ let limitTables: [String: String] = [
     "requests": """
     `--max-request-bytes`: a write or a transaction | \(bytes: SettingLimits.requestBytesDefault) by default; \(bytes: SettingLimits.requestBytes.lowerBound) to \(bytes: SettingLimits.requestBytes.upperBound), and at most 1/32 of `--memory` | "request is too large"
     `--max-txn-ops`: operations in one list of a transaction, with its nested lists | \(n: SettingLimits.txnOperationsDefault) by default; \(n: SettingLimits.txnOperations.lowerBound) to \(n: SettingLimits.txnOperations.upperBound) | "too many operations in txn request"
-    operations in a whole transaction | twice `--max-txn-ops`, at least \(n: MartletKeyspace.Limits.operationsTotalMin) | the same
-    nesting of transactions | \(n: MartletEtcdWire.Limits.nestingMax) | Internal
+    operations in a whole transaction | twice `--max-txn-ops`, at least \(n: KeyspaceLimits.operationsTotalMin) | the same
+    nesting of transactions | \(n: EtcdWireLimits.nestingMax) | Internal
     gRPC message, also after decompression | the request size plus \(bytes: MartletEtcdFront.Limits.messageOverheadBytes) | ResourceExhausted; watches that allow fragments are split
     JSON request | two gRPC messages, at least \(bytes: MartletEtcdFront.Limits.gatewayBodyBytesMin), plus \(bytes: MartletEtcdFront.Limits.gatewayBytesPerOperation) per operation allowed above the default | 413
     JSON response that is buffered | \(bytes: MartletEtcdFront.Limits.gatewayBufferBytes), while the node has room | it is streamed, and an error cuts it off
@@ -59,26 +47,26 @@ let limitTables: [String: String] = [
     name of a keyspace | \(bytes: MartletController.Limits.keyspaceNameBytesMax) | InvalidArgument
     chunk of an import | \(n: MartletEtcdFront.Limits.importChunkItemsMax) items, and one gRPC message | the import fails
     RangeStream message | \(bytes: MartletEtcdFront.Limits.streamedBytesMax) plus one value, or \(n: MartletEtcdFront.Limits.streamedKeysMax) keys (\(n: MartletEtcdFront.Limits.streamedKeysAtFirst) in the first) | the range continues in the next
-    shortest lease TTL | \(s: MartletKeyspace.Limits.leaseTTLSecondsMin), and 1.5 election timeouts | it is raised
-    longest lease TTL | \(s: MartletKeyspace.Limits.leaseTTLSecondsMax) | "too large lease TTL"
+    shortest lease TTL | \(s: KeyspaceLimits.leaseTTLSecondsMin), and 1.5 election timeouts | it is raised
+    longest lease TTL | \(s: KeyspaceLimits.leaseTTLSecondsMax) | "too large lease TTL"
     pending lease renewals | \(n: MartletEtcdFront.Limits.keepAlivesWaitingMax) per stream | "too many requests"
     watches | \(n: WatchLimits.watchesPerStreamMax) per stream, \(n: WatchLimits.watchesMax) per keyspace on a node (tested with 100,000) | the watch is cancelled
     waiting Lock, Campaign and Observe calls | \(n: MartletEtcdFront.Limits.recipesPerConnectionMax) per connection, \(n: MartletEtcdFront.Limits.recipesMax) per node | "too many requests"
     keys of a lock or an election | \(n: MartletEtcdFront.Limits.queueKeysMax) | "too many requests"
-    etcd users, roles and permissions | \(bytes: MartletAccess.Limits.bytesMax) per keyspace, \(n: MartletAccess.Limits.permissionsOfRoleMax) permissions per role | ResourceExhausted
-    alarms | \(n: MartletKeyspace.Limits.alarmsMax) | ResourceExhausted
+    etcd users, roles and permissions | \(bytes: AccessLimits.bytesMax) per keyspace, \(n: AccessLimits.permissionsOfRoleMax) permissions per role | ResourceExhausted
+    alarms | \(n: KeyspaceLimits.alarmsMax) | ResourceExhausted
     """,
     "etcd-connections": """
     connections | \(n: MartletEtcdFront.Limits.connectionsMax) per port, within the [open file limit](../operations/system-requirements.md#open-files) (tested with 10,000) | disconnected
     streams per connection | one per 16 KiB of `--memory`, from \(n: MartletEtcdFront.Limits.streamsPerConnectionMin) to \(n: MartletEtcdFront.Limits.streamsPerConnectionMax); `--max-concurrent-streams` if lower | clients wait
     Watch, LeaseKeepAlive and other long calls per connection | \(n: MartletEtcdFront.Limits.streamsReserved) fewer than the streams that `--memory` allows | ResourceExhausted
-    request headers | \(bytes: MartletHTTP2Wire.Limits.headerListBytesMax) in gRPC, \(bytes: MartletEtcdFront.Limits.http1HeadBytesMax) in HTTP/1 | rejected
+    request headers | \(bytes: HTTP2Limits.headerListBytesMax) in gRPC, \(bytes: MartletEtcdFront.Limits.http1HeadBytesMax) in HTTP/1 | rejected
     time until a connection's first bytes, or to send its last | \(ns: MartletEtcdFront.Limits.silenceNanosecondsMax) | disconnected
     idle time in HTTP/1 | \(ns: MartletEtcdFront.Limits.http1IdleNanosecondsMax) | disconnected
     requests in a streaming JSON body | \(n: MartletEtcdFront.Limits.gatewayMessagesMax) | 400
-    unread gRPC responses | \(bytes: MartletHTTP2Wire.Limits.queuedBytesMax) per connection | [slow clients](../operations/isolation.md#slow-clients) are paused, then disconnected
+    unread gRPC responses | \(bytes: HTTP2Limits.queuedBytesMax) per connection | [slow clients](../operations/isolation.md#slow-clients) are paused, then disconnected
     monitoring requests on a connection | \(n: MartletEtcdFront.Limits.probesPerConnectionMax), or \(bytes: MartletEtcdFront.Limits.probeBacklogBytesMax) unread | 429
-    large responses that wait for a worker | \(n: MartletSystemEnvironment.Limits.workerJobsWaitingMax) per node | "too many requests"
+    large responses that wait for a worker | \(n: SystemLimits.workerJobsWaitingMax) per node | "too many requests"
     pending requests of a Raft group on a node | \(n: ReplicationLimits.proposalsInFlightMax) writes, \(n: ReplicationLimits.readsWaitingMax) reads, \(bytes: MartletRaftCore.Limits.uncommittedBytesMax) uncommitted | "too many requests"
     writes queued during a change of leader | \(n: ReplicationLimits.proposalsQueuedMax), or \(bytes: ReplicationLimits.queuedCommandBytesMax) | "too many requests"
     """,
@@ -87,9 +75,9 @@ let limitTables: [String: String] = [
     peer URLs of a node | \(n: MartletEtcdFront.Limits.peerURLsMax) | InvalidArgument
     learners at a time | \(n: MartletController.Limits.learnersMax) | FailedPrecondition
     removed nodes that are remembered | \(n: MartletController.Limits.removedMembersMax) | an older one is told that it is unknown
-    snapshot traffic from a node | \(bytes: MartletGroups.Limits.snapshotBytesPerSecond)/s | snapshots wait
+    snapshot traffic from a node | \(bytes: ShardLimits.snapshotBytesPerSecond)/s | snapshots wait
     partitions catching up from one node to another | \(n: ReplicationLimits.bulkTransfersPerNodeMax), plus as many moves | the others wait
-    scrubbing of stored data | \(bytes: MartletGroups.Limits.scrubBytesPerSecond)/s | a pass takes longer
+    scrubbing of stored data | \(bytes: ShardLimits.scrubBytesPerSecond)/s | a pass takes longer
     objects in a backup | \(n: BackupLimits.objectsMax) and one per 4 KiB of `--memory`, in chunks of \(bytes: BackupLimits.chunkBytes) | the backup fails
     transfers of a node's one backup job | \(n: BackupLimits.parallelTransfers), or [fewer on a small node](../operations/memory.md#large-work) | the others wait
     results of backup jobs | \(n: BackupLimits.endedJobsMax) | the oldest is dropped
@@ -106,8 +94,8 @@ let limitTables: [String: String] = [
     members of a user group | \(n: MartletController.Limits.membersOfGroupMax) | rejected
     revocations, logouts and group memberships, each | \(n: MartletController.Limits.accessEntriesOfTenantMax) per tenant, \(n: MartletController.Limits.accessEntriesMax) per cluster; a tenant can always have \(n: MartletController.Limits.accessEntriesGuaranteed) | rejected
     remembered logouts of a user | \(n: MartletController.Limits.logoutsOfUserMax) sessions, and as many OIDC tokens | all older sessions end; a token's logout is rejected
-    OIDC token | \(bytes: MartletOIDC.Limits.tokenBytesMax), with names of \(bytes: MartletOIDC.Limits.nameBytesMax) | rejected
-    OIDC key set | \(n: MartletOIDC.Limits.keysMax) keys and \(bytes: MartletOIDC.Limits.keySetBytesMax), fetched within \(s: MartletOIDC.Limits.fetchSeconds) | rejected
+    OIDC token | \(bytes: OIDCLimits.tokenBytesMax), with names of \(bytes: OIDCLimits.nameBytesMax) | rejected
+    OIDC key set | \(n: OIDCLimits.keysMax) keys and \(bytes: OIDCLimits.keySetBytesMax), fetched within \(s: OIDCLimits.fetchSeconds) | rejected
     """,
     "kafka-connections": """
     array elements in a request | \(n: MartletKafkaFront.Limits.elementsOfRequestMax), or one per 8 KiB of `--memory`; fewer under long names | disconnected
@@ -132,24 +120,24 @@ let limitTables: [String: String] = [
     records in a node's memory | `--record-memory-bytes` | producers wait for the disk; at \(n: PartitionLimits.recordMemoryExcess) times the limit, KAFKA_STORAGE_ERROR
     disk space | all but [the reserve](../operations/disk-full.md) | KAFKA_STORAGE_ERROR
     end offset | \(n: RecordLimits.producedOffsetMax) for producers, \(n: RecordLimits.offsetMax) for imports | rejected
-    segments of a partition | \(n: MartletSegments.Limits.segmentsMax) of \(bytes: MartletSegments.Limits.segmentBytes) | KAFKA_STORAGE_ERROR eventually, until retention deletes some
-    segments open for writing | \(n: MartletSegments.Limits.filesOpenMax) per node | the others are reopened for each flush
+    segments of a partition | \(n: SegmentLimits.segmentsMax) of \(bytes: SegmentLimits.segmentBytes) | KAFKA_STORAGE_ERROR eventually, until retention deletes some
+    segments open for writing | \(n: SegmentLimits.filesOpenMax) per node | the others are reopened for each flush
     batches in a write by a mirror or restore | \(n: RecordLimits.importedBatchesMax) | INVALID_RECORD
     """,
     "groups": """
-    idempotent producers of a partition | \(n: MartletStreams.Limits.producersMax) | one idle for \(ms: MartletStreams.Limits.producerIdleMillisecondsMin) is evicted, or else THROTTLING_QUOTA_EXCEEDED
-    transactional IDs | \(n: MartletCoordinators.Limits.transactionalIDsMax) in each of \(n: MartletController.Limits.coordinators) coordinators (not tested at scale) | POLICY_VIOLATION
-    partitions and groups in a transaction | \(n: MartletCoordinators.Limits.transactionPartitionsMax) | INVALID_REQUEST
-    transactions of a partition | \(n: MartletStreams.Limits.transactionsOpenMax) open, \(n: MartletStreams.Limits.transactionsAbortedMax) with retained aborted ones | THROTTLING_QUOTA_EXCEEDED
-    consumer groups per coordinator | \(n: MartletCoordinators.Limits.groupsMax); \(bytes: MartletCoordinators.Limits.longGroupIDsBytesMax) of IDs longer than \(bytes: MartletCoordinators.Limits.shortNameBytesMax) (tested with 100,000 in a cluster) | POLICY_VIOLATION
-    protocol type of a group | \(bytes: MartletCoordinators.Limits.shortNameBytesMax) | INVALID_REQUEST
-    members of a group | \(n: MartletCoordinators.Limits.membersMax) | GROUP_MAX_SIZE_REACHED
-    subscription pattern | \(bytes: MartletCoordinators.Limits.patternBytesMax), \(n: MartletCoordinators.Limits.patternStepsMax) steps when expanded, and \(n: MartletCoordinators.Limits.patternWorkMax) to match all topics | INVALID_REGULAR_EXPRESSION
+    idempotent producers of a partition | \(n: StreamLimits.producersMax) | one idle for \(ms: StreamLimits.producerIdleMillisecondsMin) is evicted, or else THROTTLING_QUOTA_EXCEEDED
+    transactional IDs | \(n: CoordinatorLimits.transactionalIDsMax) in each of \(n: MartletController.Limits.coordinators) coordinators (not tested at scale) | POLICY_VIOLATION
+    partitions and groups in a transaction | \(n: CoordinatorLimits.transactionPartitionsMax) | INVALID_REQUEST
+    transactions of a partition | \(n: StreamLimits.transactionsOpenMax) open, \(n: StreamLimits.transactionsAbortedMax) with retained aborted ones | THROTTLING_QUOTA_EXCEEDED
+    consumer groups per coordinator | \(n: CoordinatorLimits.groupsMax); \(bytes: CoordinatorLimits.longGroupIDsBytesMax) of IDs longer than \(bytes: CoordinatorLimits.shortNameBytesMax) (tested with 100,000 in a cluster) | POLICY_VIOLATION
+    protocol type of a group | \(bytes: CoordinatorLimits.shortNameBytesMax) | INVALID_REQUEST
+    members of a group | \(n: CoordinatorLimits.membersMax) | GROUP_MAX_SIZE_REACHED
+    subscription pattern | \(bytes: CoordinatorLimits.patternBytesMax), \(n: CoordinatorLimits.patternStepsMax) steps when expanded, and \(n: CoordinatorLimits.patternWorkMax) to match all topics | INVALID_REGULAR_EXPRESSION
     """,
     "share-groups": """
     IDs | \(bytes: ShareLimits.groupIDBytesMax) for a group, \(bytes: ShareLimits.memberIDBytesMax) for a member | INVALID_REQUEST
-    size of a group | \(n: MartletCoordinators.Limits.membersMax) members, \(n: MartletCoordinators.Limits.subscribedTopicsMax) topics | GROUP_MAX_SIZE_REACHED
-    groups | \(n: MartletCoordinators.Limits.groupsMax) per coordinator, \(n: ShareLimits.groupsPerPartitionMax) per partition | POLICY_VIOLATION
+    size of a group | \(n: CoordinatorLimits.membersMax) members, \(n: CoordinatorLimits.subscribedTopicsMax) topics | GROUP_MAX_SIZE_REACHED
+    groups | \(n: CoordinatorLimits.groupsMax) per coordinator, \(n: ShareLimits.groupsPerPartitionMax) per partition | POLICY_VIOLATION
     sessions | \(n: MartletKafkaFront.Limits.shareSessionsMax) per node, \(n: MartletKafkaFront.Limits.shareSessionsPerConnectionMax) per connection and shard | SHARE_SESSION_LIMIT_REACHED
     partitions in a session | \(n: MartletKafkaFront.Limits.shareSessionPartitionsMax) | INVALID_REQUEST
     record copied to a dead letter | \(bytes: MartletKafkaFront.Limits.deadLetterRecordBytesMax) | only the headers are written
@@ -169,7 +157,7 @@ let limitTables: [String: String] = [
     """,
     "cache": """
     value or list element | \(bytes: MartletCacheStore.Store.valueBytesMax)
-    request | \(bytes: MartletCacheFront.Limits.requestBytes) and \(n: MartletRESPWire.RequestParser.argumentsMax) arguments; \(bytes: MartletCacheFront.Limits.anonymousRequestBytes) before a required login
+    request | \(bytes: MartletCacheFront.Limits.requestBytes) and \(n: MartletFormats.RequestParser.argumentsMax) arguments; \(bytes: MartletCacheFront.Limits.anonymousRequestBytes) before a required login
     reply | \(bytes: MartletCacheStore.Batch.replyBytesMax)
     transaction | \(n: MartletCacheFront.Limits.transactionOperations) operations, \(bytes: MartletCacheFront.Limits.transactionBytes) and \(n: MartletCacheFront.Limits.watchedKeys) watched keys
     bytes that a transaction pads, searches or returns on a node | \(bytes: MartletCacheStore.Batch.workBytesMax); its later reads fail, and its writes are applied
@@ -185,31 +173,31 @@ let limitTables: [String: String] = [
     "scripts": """
     CPU time of a script, or of all in a transaction | \(ms: ScriptBudget.milliseconds)
     further time in the commands that they call | \(ms: ScriptBudget.exemptMilliseconds)
-    source | \(bytes: MartletCacheScripts.Script.bytesMax)
+    source | \(bytes: MartletCacheStore.Script.bytesMax)
     cached scripts of a tenant on a node | \(n: TenantScripts.scriptsMax), or \(bytes: TenantScripts.sourceBytesMax) of source
     """,
     "discovery": """
-    services of a tenant | \(n: MartletDiscovery.Limits.servicesMax)
-    instances | \(n: MartletDiscovery.Limits.serviceInstancesMax) per service, \(n: MartletDiscovery.Limits.tenantInstancesMax) per tenant
-    labels of an instance or subset | \(n: MartletDiscovery.Limits.labelsMax), with values of \(bytes: MartletDiscovery.Limits.labelValueBytesMax)
-    weight | \(n: MartletDiscovery.Limits.weightMax)
-    policy | \(bytes: MartletDiscovery.Limits.policyBytesMax), \(n: MartletDiscovery.Limits.routesMax) routes with \(n: MartletDiscovery.Limits.headersMax) headers each, \(n: MartletDiscovery.Limits.destinationsMax) subsets per split, \(n: MartletDiscovery.Limits.callersMax) allowed callers
-    retries and timeouts | \(n: MartletDiscovery.Limits.retriesMax) attempts, \(ms: MartletDiscovery.Limits.millisecondsMax)
-    DNS on a node | \(n: MartletDiscovery.Limits.queriesMax) queries in progress; \(n: MartletDiscovery.Limits.dnsConnectionsMax) TCP connections, idle for up to \(s: MartletDiscovery.Limits.dnsIdleSeconds)
+    services of a tenant | \(n: DiscoveryLimits.servicesMax)
+    instances | \(n: DiscoveryLimits.serviceInstancesMax) per service, \(n: DiscoveryLimits.tenantInstancesMax) per tenant
+    labels of an instance or subset | \(n: DiscoveryLimits.labelsMax), with values of \(bytes: DiscoveryLimits.labelValueBytesMax)
+    weight | \(n: DiscoveryLimits.weightMax)
+    policy | \(bytes: DiscoveryLimits.policyBytesMax), \(n: DiscoveryLimits.routesMax) routes with \(n: DiscoveryLimits.headersMax) headers each, \(n: DiscoveryLimits.destinationsMax) subsets per split, \(n: DiscoveryLimits.callersMax) allowed callers
+    retries and timeouts | \(n: DiscoveryLimits.retriesMax) attempts, \(ms: DiscoveryLimits.millisecondsMax)
+    DNS on a node | \(n: DiscoveryLimits.queriesMax) queries in progress; \(n: DiscoveryLimits.dnsConnectionsMax) TCP connections, idle for up to \(s: DiscoveryLimits.dnsIdleSeconds)
     """,
     "xds": """
-    streams on a connection | \(n: MartletXDSFront.Limits.connectionStreamsMax)
-    time without an authenticated stream | \(time: MartletXDSFront.Limits.idleInterval), up to twice that
-    request | \(bytes: MartletXDSFront.Limits.requestBytesMax), with \(n: MartletXDSProtocol.Limits.resourceNamesMax) names of \(bytes: MartletXDSProtocol.Limits.resourceNameBytesMax)
-    `--upstream` listeners | \(n: MartletXDSProtocol.Limits.upstreamsMax)
-    logged rejections and denials of a stream | \(n: MartletXDSFront.Limits.streamLogLinesMax)
+    streams on a connection | \(n: XDSServerLimits.connectionStreamsMax)
+    time without an authenticated stream | \(time: XDSServerLimits.idleInterval), up to twice that
+    request | \(bytes: XDSServerLimits.requestBytesMax), with \(n: XDSLimits.resourceNamesMax) names of \(bytes: XDSLimits.resourceNameBytesMax)
+    `--upstream` listeners | \(n: XDSLimits.upstreamsMax)
+    logged rejections and denials of a stream | \(n: XDSServerLimits.streamLogLinesMax)
     """,
     "flags": """
-    flag sets of a tenant | \(n: MartletFeatureFlags.Limits.setsMax)
+    flag sets of a tenant | \(n: FlagSetLimits.setsMax)
     definition | \(bytes: FlagLimits.definitionBytesMax) without white space, \(n: FlagLimits.flagsMax) flags, \(n: FlagLimits.variantsMax) variants per flag, \(n: FlagLimits.depthMax) levels
-    text | \(bytes: FlagLimits.keyBytesMax) for a key or version, \(bytes: FlagLimits.metadataBytesMax) for `metadata`, \(bytes: MartletFeatureFlags.Limits.commentBytesMax) for a comment
-    history of a set | \(n: MartletFeatureFlags.Limits.versionsMax) versions, within \(bytes: MartletFeatureFlags.Limits.historyBytesMax)
-    evaluation request | \(bytes: MartletFeatureFlags.Limits.contextBytesMax)
+    text | \(bytes: FlagLimits.keyBytesMax) for a key or version, \(bytes: FlagLimits.metadataBytesMax) for `metadata`, \(bytes: FlagSetLimits.commentBytesMax) for a comment
+    history of a set | \(n: FlagSetLimits.versionsMax) versions, within \(bytes: FlagSetLimits.historyBytesMax)
+    evaluation request | \(bytes: FlagSetLimits.contextBytesMax)
     evaluation steps (an operator, a list item or \(bytes: FlagLimits.bytesPerStep) of text) | \(n: FlagLimits.stepsMax) per flag, \(n: FlagLimits.bulkStepsMax) for all flags
     evaluations and long polls in progress | \(n: APILimits.callerApplicationRequestsMax) per user and node
     """,

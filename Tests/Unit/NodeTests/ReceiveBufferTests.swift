@@ -1,4 +1,4 @@
-import MartletSessions
+import MartletNodeRuntime
 import Testing
 
 @testable import MartletNode

@@ -1,9 +1,8 @@
 import HTTPTypes
-import MartletAPIKit
-import MartletJSON
-import MartletNodeClient
+import MartletModel
 import MartletNodeRuntime
 import MartletNodeSettings
+import MartletOperations
 import Testing
 
 @testable import MartletAdminAPI

@@ -1,8 +1,7 @@
-import MartletBytes
+import MartletCheckers
 import MartletModel
 import MartletPeerWire
 import MartletRaftCore
-import MartletTestSupport
 
 /// Random items, extreme numbers among them.
 struct RandomItems {

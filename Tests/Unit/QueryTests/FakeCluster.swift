@@ -1,10 +1,6 @@
-import MartletBytes
 import MartletClientCore
-import MartletJSON
 import MartletKafkaWire
-import MartletKeyspaceModel
 import MartletModel
-import MartletRecords
 
 @testable public import MartletQuery
 

@@ -1,5 +1,4 @@
-import MartletBytes
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import MartletQuery

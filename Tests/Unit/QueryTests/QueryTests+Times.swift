@@ -1,4 +1,4 @@
-import MartletBytes
+import MartletModel
 import Testing
 
 @testable import MartletQuery

@@ -1,7 +1,5 @@
-import MartletBytes
 import MartletClientCore
-import MartletJSON
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import MartletQuery

@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletModel
 import MartletRaftCore
 import Testing

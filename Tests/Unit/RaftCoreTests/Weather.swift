@@ -1,4 +1,4 @@
-import MartletTestSupport
+import MartletCheckers
 
 /// What is how likely in one storm.
 ///

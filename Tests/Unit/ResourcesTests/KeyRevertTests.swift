@@ -1,7 +1,5 @@
-import MartletBytes
 import MartletCheckers
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletResources
 import Testing

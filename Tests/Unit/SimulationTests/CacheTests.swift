@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletEnvironment
 import MartletGroups
-import MartletJournal
 import MartletModel
+import MartletStorage
 import Testing
 
 @testable import MartletSimulation

@@ -1,7 +1,6 @@
-import MartletBytes
 import MartletGroups
-import MartletJournal
 import MartletModel
+import MartletStorage
 import Testing
 
 @testable import MartletSimulation

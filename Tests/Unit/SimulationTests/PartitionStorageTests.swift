@@ -1,9 +1,7 @@
-import MartletBytes
 import MartletEnvironment
-import MartletJournal
 import MartletModel
 import MartletRaftCore
-import MartletSegments
+import MartletStorage
 import MartletStreams
 import Testing
 

@@ -1,10 +1,8 @@
-import MartletBytes
 import MartletEnvironment
-import MartletJournal
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import MartletRaftCore
+import MartletStorage
 import Testing
 
 @testable import MartletGroups

@@ -1,9 +1,7 @@
-import MartletBytes
 import MartletEnvironment
-import MartletJournal
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
+import MartletStorage
 import Testing
 
 @testable import MartletGroups

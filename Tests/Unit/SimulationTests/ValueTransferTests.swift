@@ -1,9 +1,8 @@
-import MartletBytes
 import MartletEnvironment
-import MartletJournal
 import MartletKeyspace
 import MartletModel
 import MartletRaftCore
+import MartletStorage
 import Testing
 
 @testable import MartletGroups

@@ -1,7 +1,6 @@
-import MartletBytes
+import MartletCheckers
 import MartletModel
 import MartletStreams
-import MartletTestSupport
 import Testing
 
 /// Whatever bytes come, nothing traps, and what is taken is bounded by them.

@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletEnvironment
 import MartletModel
 import Testing

@@ -1,17 +1,17 @@
 import Glibc
-import MartletBytes
 import MartletCPosix
 import MartletEnvironment
-import MartletFiles
+import MartletHost
+import MartletModel
 import Testing
 
 @testable import MartletSystemEnvironment
 
 /// `SystemDisk.append`, against an array.
 @Suite struct BlockWriterTests {
-    private static let block = Limits.directBlockBytes
-    private static let long = Limits.longPieceBytes
-    private static let room = Limits.directBytesPerWrite
+    private static let block = SystemLimits.directBlockBytes
+    private static let long = SystemLimits.longPieceBytes
+    private static let room = SystemLimits.directBytesPerWrite
 
     /// A file that is used again, and so is full of other bytes than zeros.
     private struct Log {

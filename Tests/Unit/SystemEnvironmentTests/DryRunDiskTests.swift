@@ -1,5 +1,5 @@
-import MartletBytes
 import MartletEnvironment
+import MartletModel
 import Testing
 
 @testable import MartletSystemEnvironment

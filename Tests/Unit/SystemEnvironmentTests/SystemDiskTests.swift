@@ -1,6 +1,6 @@
 import Foundation
-import MartletBytes
 import MartletEnvironment
+import MartletModel
 import MartletSystemEnvironment
 import Synchronization
 import Testing

@@ -1,9 +1,8 @@
 import FoundationEssentials
-import MartletBytes
 import MartletClientCore
 import MartletEtcdWire
 import MartletKafkaWire
-import MartletKeyspaceModel
+import MartletModel
 import NIOSSL
 import Testing
 

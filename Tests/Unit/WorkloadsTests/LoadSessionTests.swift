@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletClientCore
-import MartletHTTP2Wire
+import MartletEtcdWire
+import MartletModel
 import NIOCore
 import NIOEmbedded
 import Testing

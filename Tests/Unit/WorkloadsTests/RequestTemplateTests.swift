@@ -1,7 +1,6 @@
-import MartletBytes
 import MartletClientCore
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import MartletWorkloads

@@ -1,6 +1,6 @@
 import Glibc
-import MartletBytes
 import MartletClientCore
+import MartletModel
 import Synchronization
 import Testing
 

@@ -1,6 +1,6 @@
 package import ArgumentParser
 package import MartletClientCore
-package import MartletUserInput
+package import MartletHost
 
 /// The connection options of etcd-port commands that never act in a keyspace.
 package struct AdminOptions: ParsableArguments {

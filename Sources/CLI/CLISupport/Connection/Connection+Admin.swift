@@ -1,7 +1,7 @@
 import ArgumentParser
 package import MartletAdminClient
 import MartletClientCore
-import MartletUserInput
+import MartletHost
 
 // The messages and exit codes for errors of the admin API.
 extension Connection {

@@ -1,7 +1,7 @@
 import MartletAdminClient
 package import MartletClientCore
+import MartletHost
 import MartletKafkaWire
-import MartletUserInput
 
 extension Connection {
     /// Limits how long a node that does not respond delays a deletion.

@@ -1,7 +1,7 @@
 import ArgumentParser
 import MartletClientCore
+import MartletHost
 package import MartletMirroring
-import MartletUserInput
 
 extension Connection {
     /// The Redis port; `role` is `source` or `target`.

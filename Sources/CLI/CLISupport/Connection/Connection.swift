@@ -1,6 +1,6 @@
 import ArgumentParser
 package import MartletClientCore
-package import MartletUserInput
+package import MartletHost
 import NIOSSL
 
 /// Connection settings with their files loaded, and the errors that all protocols share.

@@ -1,6 +1,6 @@
 import ArgumentParser
 import MartletClientCore
-import MartletUserInput
+import MartletHost
 
 /// Explains why no endpoint accepted a connection, probing an endpoint if the error alone is ambiguous.
 struct ConnectionDiagnosis {

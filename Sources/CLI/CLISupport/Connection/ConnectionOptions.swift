@@ -1,6 +1,6 @@
 package import ArgumentParser
 import MartletClientCore
-package import MartletUserInput
+package import MartletHost
 
 /// The options that all client commands share, and how they combine with a context.
 package struct ConnectionOptions: ParsableArguments {

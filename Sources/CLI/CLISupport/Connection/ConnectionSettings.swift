@@ -1,5 +1,5 @@
 package import MartletClientCore
-package import MartletUserInput
+package import MartletHost
 import NIOSSL
 
 /// Where and how a command connects, after flags and context are combined.

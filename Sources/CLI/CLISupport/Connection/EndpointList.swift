@@ -1,6 +1,6 @@
 package import ArgumentParser
 package import MartletClientCore
-package import MartletUserInput
+package import MartletHost
 
 /// The ports that commands connect to.
 package enum Service: String, CaseIterable {

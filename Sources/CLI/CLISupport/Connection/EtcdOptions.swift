@@ -1,7 +1,7 @@
 package import ArgumentParser
 package import MartletClientCore
-package import MartletUserInput
 import MartletController
+package import MartletHost
 
 /// The connection options of commands that use the etcd port.
 package struct EtcdOptions: ParsableArguments {

@@ -1,5 +1,5 @@
 package import MartletClientCore
-package import MartletKeyspaceModel
+package import MartletModel
 
 extension EtcdTarget {
     /// How long a watch may be silent before its node is asked whether it still has a quorum.

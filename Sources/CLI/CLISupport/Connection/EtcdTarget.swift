@@ -2,7 +2,7 @@ import ArgumentParser
 package import MartletClientCore
 import MartletController
 import MartletEtcdWire
-import MartletUserInput
+import MartletHost
 
 /// A cluster's etcd port and a keyspace.
 package struct EtcdTarget {

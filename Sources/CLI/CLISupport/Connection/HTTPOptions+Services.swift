@@ -1,7 +1,7 @@
 import MartletAdminClient
 package import MartletClient
 import MartletClientCore
-import MartletUserInput
+import MartletHost
 import MartletResilience
 import NIOSSL
 import Synchronization

@@ -1,7 +1,7 @@
 package import ArgumentParser
 package import MartletAdminClient
 import MartletClientCore
-import MartletUserInput
+import MartletHost
 import NIOSSL
 
 /// The connection options of commands that use the admin API.

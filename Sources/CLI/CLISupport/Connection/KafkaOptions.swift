@@ -1,8 +1,8 @@
 package import ArgumentParser
-import MartletBytes
 package import MartletClientCore
-import MartletUserInput
+import MartletHost
 import MartletKafkaWire
+import MartletModel
 
 /// The connection options of commands that use the Kafka port.
 package struct KafkaOptions: ParsableArguments {

@@ -1,6 +1,6 @@
 import ArgumentParser
 package import MartletClientCore
-import MartletUserInput
+import MartletHost
 
 /// The result of looking for the ports of one protocol.
 package enum PortSearch: Sendable {

@@ -1,5 +1,5 @@
 import MartletClientCore
-import MartletJSON
+import MartletModel
 import NIOSSL
 
 /// Asks what listens at an address; it never sends a password or a token.

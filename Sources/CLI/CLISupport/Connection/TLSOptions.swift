@@ -1,8 +1,7 @@
 package import ArgumentParser
-import MartletPKI
-package import MartletUserInput
 import FoundationEssentials
-import MartletSockets
+package import MartletHost
+import MartletPKI
 package import NIOSSL
 
 /// The TLS options of client commands, named like etcdctl's.

@@ -1,4 +1,4 @@
-import MartletUserInput
+import MartletHost
 
 /// The saved connection settings of one cluster.
 package struct Context: Equatable {

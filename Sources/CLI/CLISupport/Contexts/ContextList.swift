@@ -1,5 +1,5 @@
-package import MartletUserInput
-import MartletYAML
+import MartletFormats
+package import MartletHost
 
 /// The content of the contexts file.
 package struct ContextList: Equatable {

@@ -1,6 +1,5 @@
-import MartletFiles
-package import MartletUserInput
 import FoundationEssentials
+package import MartletHost
 
 #if canImport(Glibc)
 import Glibc

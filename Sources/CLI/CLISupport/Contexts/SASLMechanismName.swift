@@ -1,6 +1,6 @@
 package import ArgumentParser
 package import MartletClientCore
-package import MartletUserInput
+package import MartletHost
 
 /// A SASL mechanism for passwords, by its name in any case.
 package enum SASLMechanismName: String, CaseIterable, ExpressibleByArgument {

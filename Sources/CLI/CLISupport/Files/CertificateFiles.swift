@@ -1,7 +1,6 @@
 import ArgumentParser
 import Glibc
-import MartletFiles
-import MartletUserInput
+import MartletHost
 package import MartletPKI
 
 /// The files of one `martlet certs` command, which are written together or not at all.

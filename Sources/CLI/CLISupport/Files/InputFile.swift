@@ -1,5 +1,4 @@
-import MartletFiles
-package import MartletUserInput
+package import MartletHost
 
 #if canImport(Glibc)
 import Glibc

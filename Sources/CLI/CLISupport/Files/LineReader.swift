@@ -1,4 +1,4 @@
-package import MartletUserInput
+package import MartletHost
 
 /// Reads standard input or a file line by line, as it arrives.
 package struct LineReader {

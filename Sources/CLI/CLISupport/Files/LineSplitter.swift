@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletUserInput
+import MartletHost
+import MartletModel
 
 /// Splits chunks of input into lines.
 ///

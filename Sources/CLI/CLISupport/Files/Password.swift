@@ -1,4 +1,4 @@
-package import MartletUserInput
+package import MartletHost
 
 #if canImport(Glibc)
 import Glibc

@@ -1,4 +1,4 @@
-package import MartletUserInput
+package import MartletHost
 
 /// Reads a file that holds one bearer token.
 package enum TokenFile {

@@ -1,4 +1,4 @@
-import MartletJSON
+import MartletModel
 
 /// Comma-separated values (RFC 4180) that a spreadsheet opens without running a formula.
 package enum CSV {

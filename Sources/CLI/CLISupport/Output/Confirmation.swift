@@ -1,6 +1,6 @@
 package import ArgumentParser
+import MartletHost
 package import MartletResources
-import MartletUserInput
 
 /// The options of a destructive command.
 ///

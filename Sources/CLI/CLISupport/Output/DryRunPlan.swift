@@ -1,4 +1,4 @@
-import MartletJSON
+import MartletModel
 import MartletResources
 import Synchronization
 

@@ -1,4 +1,4 @@
-import MartletUserInput
+import MartletHost
 import Synchronization
 
 /// Makes the commands that messages suggest work as printed, including those in a node's messages.

@@ -1,4 +1,4 @@
-package import MartletKeyspaceModel
+package import MartletModel
 
 /// The names by which output refers to members: the node's name, or else its ID in hexadecimal.
 package struct MemberNames {

@@ -1,7 +1,6 @@
 package import ArgumentParser
-package import MartletBytes
-import MartletFiles
-package import MartletUserInput
+package import MartletHost
+package import MartletModel
 
 #if canImport(Glibc)
 import Glibc

@@ -1,4 +1,4 @@
-package import MartletJSON
+package import MartletModel
 
 /// A result that can be printed as JSON or YAML.
 ///

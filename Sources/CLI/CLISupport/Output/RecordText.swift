@@ -1,4 +1,4 @@
-package import MartletBytes
+package import MartletModel
 
 /// Bytes in JSON: a string if they are UTF-8, or else base64 in a field with a suffix.
 package enum RecordText {

@@ -4,7 +4,7 @@
 #endif
 
 package import ArgumentParser
-import MartletUserInput
+import MartletHost
 import Synchronization
 
 /// Makes a command fail if any of its standard output was not written.

@@ -1,4 +1,4 @@
-import MartletFiles
+import MartletHost
 
 #if canImport(Glibc)
 import Glibc

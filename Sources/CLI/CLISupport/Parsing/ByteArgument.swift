@@ -1,6 +1,6 @@
 import ArgumentParser
-package import MartletBytes
-package import MartletUserInput
+package import MartletHost
+package import MartletModel
 
 #if canImport(Glibc)
 import Glibc

@@ -1,5 +1,5 @@
 package import ArgumentParser
-package import MartletUserInput
+package import MartletHost
 
 /// An error with its exit code.
 ///

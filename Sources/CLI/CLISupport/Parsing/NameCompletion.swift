@@ -1,9 +1,8 @@
 package import ArgumentParser
 import Dispatch
-import MartletBytes
 import MartletClientCore
 import MartletKafkaWire
-import MartletKeyspaceModel
+import MartletModel
 import Synchronization
 
 #if canImport(Glibc)

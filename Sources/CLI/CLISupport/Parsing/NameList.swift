@@ -1,6 +1,6 @@
-import MartletController
-import MartletUserInput
 package import ArgumentParser
+import MartletController
+import MartletHost
 
 /// The values of a repeatable option, each of which may be a comma-separated list.
 package enum NameList {

@@ -1,6 +1,6 @@
 public import ArgumentParser
 public import MartletClientCore
-import MartletUserInput
+import MartletHost
 
 extension RecordPosition: ExpressibleByArgument {
     package static let syntax =

@@ -1,6 +1,6 @@
 package import ArgumentParser
-package import MartletKeyspaceModel
-import MartletUserInput
+import MartletHost
+package import MartletModel
 
 /// The options that pin a topic or keyspace to regions.
 ///

@@ -1,7 +1,7 @@
 import ArgumentParser
-package import MartletJSON
+import MartletHost
+package import MartletModel
 package import MartletResources
-import MartletUserInput
 
 /// An option for each optional field of a resource's descriptor.
 ///

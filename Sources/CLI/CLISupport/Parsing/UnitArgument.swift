@@ -1,5 +1,5 @@
 import ArgumentParser
-import MartletUserInput
+import MartletHost
 
 /// Transforms for options that take a duration or size, or a bare number in the unit that each names.
 package enum UnitArgument {

@@ -1,7 +1,7 @@
 import ArgumentParser
 import MartletAdminClient
 import MartletCLISupport
-import MartletUserInput
+import MartletHost
 import MartletResources
 
 /// The options that `apply` and `diff` share.

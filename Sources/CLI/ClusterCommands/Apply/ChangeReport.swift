@@ -1,5 +1,5 @@
 import MartletCLISupport
-import MartletUserInput
+import MartletHost
 import MartletResources
 
 /// Prints the changes of `apply` and `diff`.

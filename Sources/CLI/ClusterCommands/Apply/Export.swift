@@ -1,8 +1,7 @@
 import ArgumentParser
 import MartletAdminClient
 import MartletCLISupport
-import MartletJSON
-import MartletKeyspaceModel
+import MartletModel
 import MartletResources
 
 struct Export: AsyncParsableCommand {

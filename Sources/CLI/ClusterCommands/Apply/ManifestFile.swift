@@ -1,10 +1,9 @@
 import FoundationEssentials
 import MartletCLISupport
-import MartletJSON
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 import MartletNodeSettings
 import MartletResources
-import MartletUserInput
 
 /// Reads the YAML files of `martlet apply`; docs/operations/apply.md describes them.
 struct ManifestFile {

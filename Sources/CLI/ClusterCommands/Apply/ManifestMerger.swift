@@ -1,6 +1,6 @@
-import MartletJSON
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 /// Joins the parts of tenants that several documents declare; their order never decides a value.
 struct ManifestMerger {

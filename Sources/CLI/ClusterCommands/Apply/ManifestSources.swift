@@ -1,9 +1,8 @@
 import FoundationEssentials
 import Glibc
 import MartletCLISupport
-import MartletFiles
+import MartletHost
 import MartletResources
-import MartletUserInput
 
 /// Reads the files and directories that `-f` names.
 ///

@@ -1,12 +1,12 @@
-import MartletAdministration
 import MartletCLISupport
-import MartletNode
 import MartletController
+import MartletHost
 import MartletModel
+import MartletNode
 import MartletNodeSettings
+import MartletOperations
 import MartletPKI
-import MartletTransport
-import MartletUserInput
+import MartletSystemEnvironment
 import NIOSSL
 
 /// The validated nodes and clients of `martlet certs issue`.

@@ -1,9 +1,9 @@
 import ArgumentParser
 import FoundationEssentials
 import MartletCLISupport
-import MartletResources
-import MartletUserInput
+import MartletHost
 import MartletPKI
+import MartletResources
 
 struct Certs: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,8 +1,8 @@
-import MartletCLISupport
-import MartletNode
 import ArgumentParser
 import FoundationEssentials
-import MartletUserInput
+import MartletCLISupport
+import MartletHost
+import MartletNode
 import MartletPKI
 import NIOSSL
 

@@ -2,9 +2,9 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletController
-import MartletResources
-import MartletUserInput
+import MartletHost
 import MartletKafkaWire
+import MartletResources
 
 struct ClusterConfig: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -2,7 +2,7 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 import MartletResources
 
 struct ClusterDeletion: AsyncParsableCommand {

@@ -1,10 +1,10 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletDoctor
 import MartletEtcdWire
-import MartletKeyspaceModel
-import MartletUserInput
+import MartletHost
+import MartletModel
+import MartletMonitoring
 
 extension Cluster {
     struct Health: AsyncParsableCommand {

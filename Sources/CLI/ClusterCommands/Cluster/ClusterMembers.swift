@@ -1,9 +1,9 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletUserInput
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 
 extension Cluster {
     struct Add: AsyncParsableCommand {

@@ -1,8 +1,8 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletKeyspaceModel
-import MartletUserInput
+import MartletHost
+import MartletModel
 
 extension Cluster {
     struct Moves: AsyncParsableCommand {

@@ -1,10 +1,10 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletUserInput
 import MartletController
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 import MartletResources
 
 extension Cluster {

@@ -2,9 +2,9 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 struct ClusterSecure: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,9 +1,9 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletDoctor
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
+import MartletMonitoring
 import MartletResources
 
 struct ClusterUpgrade: AsyncParsableCommand {

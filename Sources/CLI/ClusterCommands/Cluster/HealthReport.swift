@@ -1,7 +1,7 @@
 import MartletCLISupport
-import MartletDoctor
-import MartletKeyspaceModel
-import MartletUserInput
+import MartletHost
+import MartletModel
+import MartletMonitoring
 
 /// The output of `cluster health`.
 struct HealthReport {

@@ -1,10 +1,10 @@
 import MartletCLISupport
 import MartletClientCore
-import MartletUserInput
 import MartletController
-import MartletDoctor
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
+import MartletMonitoring
 
 /// The peer address and start command of a member that is being added.
 struct NewMember {

@@ -1,9 +1,9 @@
-import MartletCLISupport
-import MartletUserInput
 import ArgumentParser
+import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 import MartletResources
 
 /// Starts a member's removal and follows it until every replica has been handed over.

@@ -1,7 +1,7 @@
 import MartletCLISupport
 import MartletClientCore
-import MartletDiagnosticReports
-import MartletDoctor
+import MartletFormats
+import MartletMonitoring
 
 /// The size columns of `cluster status`.
 struct NodeSizes {

@@ -1,8 +1,8 @@
 import MartletCLISupport
 import MartletClientCore
-import MartletDiagnosticReports
-import MartletDoctor
-import MartletKeyspaceModel
+import MartletFormats
+import MartletModel
+import MartletMonitoring
 import MartletResources
 
 /// The comparison of the members' logs that `cluster status` adds when there is no quorum.

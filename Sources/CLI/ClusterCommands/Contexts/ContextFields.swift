@@ -1,8 +1,7 @@
 import ArgumentParser
-import MartletCLISupport
-import MartletFiles
-import MartletUserInput
 import FoundationEssentials
+import MartletCLISupport
+import MartletHost
 
 /// The options of `context create` and `context set`, one per field.
 struct ContextFields: ParsableArguments {

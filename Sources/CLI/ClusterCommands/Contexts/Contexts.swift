@@ -1,7 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
+import MartletHost
 import MartletResources
-import MartletUserInput
 import NIOSSL
 
 struct Contexts: ParsableCommand {

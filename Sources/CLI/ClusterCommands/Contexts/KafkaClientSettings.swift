@@ -1,6 +1,6 @@
 import FoundationEssentials
 import MartletCLISupport
-import MartletUserInput
+import MartletHost
 
 /// Translates the properties of a Java or librdkafka client into the fields of a context.
 ///

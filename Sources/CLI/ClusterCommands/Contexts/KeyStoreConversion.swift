@@ -1,5 +1,5 @@
 import MartletCLISupport
-import MartletUserInput
+import MartletHost
 
 /// Rejects TLS files that are not plain PEM, with the command that converts them.
 enum KeyStoreConversion {

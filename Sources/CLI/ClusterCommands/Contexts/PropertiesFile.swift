@@ -1,4 +1,4 @@
-import MartletUserInput
+import MartletHost
 
 /// The entries of a Java properties file or a librdkafka configuration file.
 ///

@@ -1,8 +1,7 @@
-import MartletDiagnosticReports
-import MartletDoctor
-import MartletKeyspaceModel
-import MartletSockets
-import MartletUserInput
+import MartletFormats
+import MartletHost
+import MartletModel
+import MartletMonitoring
 import NIOCore
 import NIOPosix
 

@@ -1,8 +1,8 @@
 import MartletCLISupport
 import MartletClientCore
-import MartletDoctor
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
+import MartletMonitoring
 
 /// Reads as much of a cluster's state as it can, also with nodes down and without a quorum.
 struct ClusterExaminer {

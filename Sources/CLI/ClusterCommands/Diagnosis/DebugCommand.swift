@@ -1,11 +1,10 @@
 import ArgumentParser
 import Glibc
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
-import MartletDoctor
-import MartletFiles
-import MartletUserInput
+import MartletHost
+import MartletModel
+import MartletMonitoring
 
 struct DebugCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

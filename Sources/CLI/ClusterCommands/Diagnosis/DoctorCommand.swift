@@ -1,9 +1,9 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletDoctor
+import MartletHost
+import MartletMonitoring
 import MartletResources
-import MartletUserInput
 
 struct DoctorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

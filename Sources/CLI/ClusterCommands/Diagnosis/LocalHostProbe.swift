@@ -1,15 +1,12 @@
-import MartletBytes
 import MartletCLISupport
 import MartletEnvironment
-import MartletFiles
-import MartletNode
-import MartletDiagnosticReports
-import MartletDiagnostics
-import MartletDoctor
+import MartletFormats
+import MartletHost
 import MartletModel
-import MartletUserInput
+import MartletMonitoring
+import MartletNode
+import MartletNodeRuntime
 import MartletSystemEnvironment
-import MartletTelemetry
 
 /// Measures this machine as a node with a given data directory would find it.
 struct LocalHostProbe {

@@ -1,5 +1,5 @@
-import MartletBytes
-import MartletDiagnosticReports
+import MartletFormats
+import MartletModel
 
 /// Writes a CPU profile in pprof's format; the field numbers are those of its `profile.proto`.
 struct PprofEncoder {

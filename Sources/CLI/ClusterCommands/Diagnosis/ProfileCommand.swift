@@ -1,10 +1,10 @@
 import ArgumentParser
 import MartletAdminClient
-import MartletBytes
 import MartletCLISupport
-import MartletDiagnosticReports
-import MartletDoctor
-import MartletFiles
+import MartletFormats
+import MartletHost
+import MartletModel
+import MartletMonitoring
 import MartletSystemEnvironment
 
 struct ProfileCommand: AsyncParsableCommand {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import MartletDoctor
-import MartletUserInput
+import MartletHost
+import MartletMonitoring
 
 /// The options that change when `martlet doctor` reports a problem.
 struct ThresholdOptions: ParsableArguments {

@@ -1,9 +1,9 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletDiagnosticReports
-import MartletDoctor
-import MartletUserInput
+import MartletFormats
+import MartletHost
+import MartletMonitoring
 
 struct Top: AsyncParsableCommand {
     enum Rate: String, ExpressibleByArgument, CaseIterable { case bytes, requests }

@@ -1,5 +1,5 @@
 import MartletCLISupport
-import MartletDoctor
+import MartletMonitoring
 
 /// The output of `martlet top`.
 extension Traffic {

@@ -1,9 +1,9 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
 import MartletController
-import MartletMetering
-import MartletUserInput
+import MartletHost
+import MartletModel
+import MartletMonitoring
 
 struct Audit: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,10 +1,10 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
 import MartletController
-import MartletMetering
-import MartletUserInput
+import MartletHost
+import MartletModel
+import MartletMonitoring
 
 extension Audit {
     struct Verify: AsyncParsableCommand {

@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletCLISupport
 import MartletClient
 import MartletClientCore

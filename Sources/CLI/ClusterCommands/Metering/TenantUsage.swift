@@ -1,8 +1,8 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletController
-import MartletJSON
-import MartletMetering
+import MartletModel
+import MartletMonitoring
 
 struct TenantUsage: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

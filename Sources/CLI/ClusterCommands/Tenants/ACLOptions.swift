@@ -1,8 +1,8 @@
+import ArgumentParser
 import MartletCLISupport
 import MartletController
-import ArgumentParser
-import MartletKeyspaceModel
-import MartletUserInput
+import MartletHost
+import MartletModel
 import NIOCore
 
 /// The options that describe ACLs: those to add, or a filter for listing and removing.

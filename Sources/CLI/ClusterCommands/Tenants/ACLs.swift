@@ -1,9 +1,9 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 struct ACLs: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

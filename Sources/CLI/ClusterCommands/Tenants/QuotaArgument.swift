@@ -1,6 +1,6 @@
 import MartletController
-import MartletKeyspaceModel
-import MartletUserInput
+import MartletHost
+import MartletModel
 
 /// Reads and writes quotas as `NAME=VALUE`.
 enum QuotaArgument {

@@ -2,8 +2,8 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletController
-import MartletKeyspaceModel
-import MartletUserInput
+import MartletHost
+import MartletModel
 
 struct QuotaCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -2,10 +2,9 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
-import MartletJSON
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 struct Tenants: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

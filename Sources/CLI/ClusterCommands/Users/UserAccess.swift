@@ -1,8 +1,8 @@
 import ArgumentParser
 import MartletAdminClient
 import MartletCLISupport
+import MartletHost
 import MartletResources
-import MartletUserInput
 
 // The subcommands of `martlet user` that use the admin API.
 extension Users {

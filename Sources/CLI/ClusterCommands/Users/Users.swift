@@ -1,12 +1,11 @@
-import MartletCLISupport
-import MartletResources
-import MartletUserInput
 import ArgumentParser
-import MartletBytes
+import MartletCLISupport
 import MartletClientCore
 import MartletCryptography
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
+import MartletResources
 
 struct Users: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,8 +1,8 @@
+import ArgumentParser
 import MartletCCrash
 import MartletCLISupport
 import MartletNode
-import ArgumentParser
-import MartletTelemetry
+import MartletNodeRuntime
 import MartletNodeSettings
 import MartletSystemEnvironment
 

@@ -1,5 +1,5 @@
 import Glibc
-import MartletTelemetry
+import MartletNodeRuntime
 import NIOCore
 
 /// Reports the node's state to systemd, for units with `Type=notify` (sd_notify(3)).

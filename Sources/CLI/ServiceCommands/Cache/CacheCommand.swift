@@ -1,9 +1,9 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
 import MartletClient
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 struct CacheCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,10 +1,9 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
-import MartletFiles
+import MartletHost
 import MartletMirroring
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 struct CacheImport: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

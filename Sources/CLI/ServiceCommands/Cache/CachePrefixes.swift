@@ -1,10 +1,9 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClient
-import MartletJSON
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 struct CachePrefixes: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

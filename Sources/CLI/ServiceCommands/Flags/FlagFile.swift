@@ -1,9 +1,8 @@
 import ArgumentParser
 import MartletCLISupport
-import MartletFiles
-import MartletFlagModel
-import MartletUserInput
-import MartletYAML
+import MartletFormats
+import MartletHost
+import MartletServiceModel
 
 /// Reads a flag definition from a JSON or YAML file, as flagd does.
 enum FlagFile {

@@ -1,7 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClient
-import MartletFlagModel
+import MartletServiceModel
 
 /// The option that selects a flag set.
 struct FlagSetOption: ParsableArguments {

@@ -1,8 +1,8 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClient
-import MartletFlagModel
-import MartletUserInput
+import MartletHost
+import MartletServiceModel
 
 struct FlagList: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

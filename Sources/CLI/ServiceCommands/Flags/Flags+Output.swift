@@ -1,5 +1,5 @@
 import MartletCLISupport
-import MartletFlagModel
+import MartletServiceModel
 
 extension FlagSetVersion {
     var time: String { UTCTime.text(timeMilliseconds) }

@@ -1,6 +1,6 @@
 import Dispatch
 import MartletCLISupport
-import MartletUserInput
+import MartletHost
 import Synchronization
 
 #if canImport(Glibc)

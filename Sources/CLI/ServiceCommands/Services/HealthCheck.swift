@@ -1,6 +1,6 @@
 import MartletCLISupport
 import MartletClientCore
-import MartletUserInput
+import MartletHost
 import NIOCore
 import NIOPosix
 

@@ -1,5 +1,5 @@
 import ArgumentParser
-import MartletUserInput
+import MartletHost
 import MartletServiceModel
 
 /// The arguments that describe an instance to register.

@@ -1,11 +1,10 @@
 import ArgumentParser
 import FoundationEssentials
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
-import MartletJSON
-import MartletUserInput
-import MartletXDSProtocol
+import MartletHost
+import MartletModel
+import MartletServices
 
 struct ServiceBootstrapCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -147,7 +146,7 @@ struct ServiceBootstrapCommand: ParsableCommand {
     private func bootstrap() throws(CLIError) -> Bootstrap {
         try ClientTLS(cacert: tls.cacert, cert: tls.cert, key: tls.key).checkCombination()
         // A password may contain a comma.
-        if xds.joined().contains("@") { throw MartletUserInput.Address.hasCredentials(in: "--xds") }
+        if xds.joined().contains("@") { throw MartletHost.Address.hasCredentials(in: "--xds") }
         var servers: [Bootstrap.Server] = []
         for text in xds.flatMap({ $0.split(separator: ",", omittingEmptySubsequences: false) }) {
             servers.append(try Self.server(String(text), flag: "--xds"))
@@ -204,8 +203,8 @@ struct ServiceBootstrapCommand: ParsableCommand {
     }
 
     private static func server(_ text: String, flag: String) throws(CLIError) -> Bootstrap.Server {
-        guard !text.contains("/"), let address = MartletUserInput.Address(text) else {
-            throw MartletUserInput.Address.invalid(text, option: flag)
+        guard !text.contains("/"), let address = MartletHost.Address(text) else {
+            throw MartletHost.Address.invalid(text, option: flag)
         }
         return Bootstrap.Server(host: address.host, port: address.port)
     }

@@ -2,7 +2,7 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClient
 import MartletResilience
-import MartletXDSProtocol
+import MartletServices
 
 struct ServiceCertificateCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

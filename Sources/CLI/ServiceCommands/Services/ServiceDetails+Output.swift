@@ -1,6 +1,6 @@
 import FoundationEssentials
 import MartletCLISupport
-import MartletJSON
+import MartletModel
 import MartletServiceModel
 
 extension ServiceSummary {

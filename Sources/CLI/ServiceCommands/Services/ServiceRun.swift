@@ -2,7 +2,7 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClient
 import MartletClientCore
-import MartletUserInput
+import MartletHost
 import MartletServiceModel
 
 struct ServiceRun: AsyncParsableCommand {

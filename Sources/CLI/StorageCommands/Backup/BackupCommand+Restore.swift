@@ -3,8 +3,8 @@ import MartletAdminClient
 import MartletBackup
 import MartletCLISupport
 import MartletClientCore
+import MartletHost
 import MartletResources
-import MartletUserInput
 
 extension BackupCommand {
     struct Restore: AsyncParsableCommand {

@@ -1,12 +1,12 @@
 import ArgumentParser
 import MartletAdminClient
 import MartletBackup
-import MartletBackupService
 import MartletCLISupport
 import MartletNode
 import MartletNodeSettings
-import MartletObjectStorage
+import MartletRemote
 import MartletResources
+import MartletServices
 import Synchronization
 
 // The subcommands that can work without a cluster.

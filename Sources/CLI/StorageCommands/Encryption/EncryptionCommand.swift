@@ -1,10 +1,10 @@
-import MartletCLISupport
-import MartletNode
 import ArgumentParser
-import MartletEncryption
-import MartletFiles
+import MartletCLISupport
+import MartletHost
+import MartletNode
 import MartletNodeSettings
 import MartletResources
+import MartletStorage
 import MartletSystemEnvironment
 
 struct EncryptionCommand: AsyncParsableCommand {

@@ -3,7 +3,7 @@ import MartletCLISupport
 import MartletClientCore
 import MartletController
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 import MartletResources
 
 struct Alarms: AsyncParsableCommand {

@@ -1,11 +1,10 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
 import MartletController
-import MartletNodeSettings
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
+import MartletNodeSettings
 import MartletResources
 
 struct KV: AsyncParsableCommand {

@@ -1,8 +1,7 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
-import MartletKeyspaceModel
+import MartletModel
 import MartletResources
 
 extension KV {

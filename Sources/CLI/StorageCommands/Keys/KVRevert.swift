@@ -1,10 +1,10 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
 import MartletController
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 extension KV {
     struct Revert: AsyncParsableCommand, TakesBytes {

@@ -1,8 +1,8 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 /// A key or a prefix.
 struct KeySelection: ParsableArguments {

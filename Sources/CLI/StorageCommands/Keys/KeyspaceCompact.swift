@@ -1,10 +1,9 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
 import MartletController
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 import MartletResources
 
 extension Keyspaces {

@@ -2,7 +2,7 @@ import ArgumentParser
 import MartletBackup
 import MartletCLISupport
 import MartletClientCore
-import MartletKeyspaceModel
+import MartletModel
 import MartletResources
 
 extension Keyspaces {

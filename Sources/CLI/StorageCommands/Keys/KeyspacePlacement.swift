@@ -1,8 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletJSON
-import MartletKeyspaceModel
+import MartletModel
 import MartletResources
 
 extension Keyspaces {

@@ -1,10 +1,10 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletNodeSettings
 import MartletController
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
+import MartletNodeSettings
 import MartletResources
 
 struct Keyspaces: AsyncParsableCommand {

@@ -2,7 +2,7 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 
 /// A lease ID: hexadecimal if it has a letter or `0x`, and otherwise decimal.
 ///

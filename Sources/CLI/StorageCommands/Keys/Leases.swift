@@ -1,11 +1,10 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 struct Leases: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,14 +1,12 @@
-import MartletCLISupport
-import MartletNode
 import ArgumentParser
-import MartletBytes
+import MartletCLISupport
 import MartletClientCore
-import MartletNodeSettings
 import MartletController
 import MartletEtcdWire
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
+import MartletNode
+import MartletNodeSettings
 
 struct Snapshot: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,8 +1,7 @@
-import MartletBytes
 import MartletCLISupport
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 /// The input of `etcdctl txn`: comparisons, requests on success and requests on failure.
 ///

@@ -1,7 +1,6 @@
-import MartletBytes
 import MartletModel
-import MartletObjectStorage
-import MartletTiering
+import MartletNodeRuntime
+import MartletRemote
 
 /// One cluster's manifests, with the times at which its nodes wrote them.
 ///

@@ -1,7 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
-import MartletObjectStorage
-import MartletTiering
+import MartletNodeRuntime
+import MartletRemote
 
 extension ObjectStoreCommand {
     struct Copy: AsyncParsableCommand {

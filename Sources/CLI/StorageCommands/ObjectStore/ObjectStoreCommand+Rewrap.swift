@@ -1,11 +1,11 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
+import MartletModel
 import MartletNode
+import MartletNodeRuntime
 import MartletNodeSettings
-import MartletObjectStorage
+import MartletRemote
 import MartletResources
-import MartletTiering
 
 extension ObjectStoreCommand {
     struct Rewrap: AsyncParsableCommand {

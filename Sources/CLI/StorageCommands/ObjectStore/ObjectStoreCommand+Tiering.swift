@@ -4,10 +4,10 @@ import MartletCLISupport
 import MartletController
 import MartletModel
 import MartletNode
+import MartletNodeRuntime
 import MartletNodeSettings
-import MartletObjectStorage
+import MartletRemote
 import MartletResources
-import MartletTiering
 
 extension ObjectStoreCommand {
     /// The wrapping keys of the nodes that wrote the manifests.

@@ -1,7 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletNodeSettings
-import MartletObjectStorage
+import MartletRemote
 
 struct ObjectStoreCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

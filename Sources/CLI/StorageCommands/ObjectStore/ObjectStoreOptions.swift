@@ -1,9 +1,9 @@
-import MartletNode
 import ArgumentParser
 import FoundationEssentials
 import MartletCLISupport
+import MartletNode
 import MartletNodeSettings
-import MartletObjectStorage
+import MartletRemote
 import Synchronization
 
 /// The `--object-store…` settings of a node, for commands that open a store themselves.

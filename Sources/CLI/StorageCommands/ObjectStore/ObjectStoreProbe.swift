@@ -1,8 +1,8 @@
 import ArgumentParser
-import MartletBytes
 import MartletCLISupport
+import MartletModel
 import MartletNodeSettings
-import MartletObjectStorage
+import MartletRemote
 
 /// Exercises each operation of a store below a random prefix, and removes what it wrote.
 struct ObjectStoreProbe {

@@ -1,12 +1,11 @@
-import MartletBytes
 import MartletController
 import MartletEnvironment
 import MartletModel
 import MartletNode
+import MartletNodeRuntime
 import MartletNodeSettings
-import MartletObjectStorage
+import MartletRemote
 import MartletStreams
-import MartletTiering
 
 /// The tiered topics in an object store, read from their manifests without a cluster.
 struct TieredCatalog {

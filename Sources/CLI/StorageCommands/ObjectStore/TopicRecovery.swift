@@ -1,13 +1,12 @@
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
 import MartletCompression
 import MartletController
 import MartletKafkaWire
 import MartletModel
-import MartletObjectStorage
+import MartletNodeRuntime
+import MartletRemote
 import MartletStreams
-import MartletTiering
 
 /// Copies a tiered topic's committed records from its objects into a new topic, at their offsets.
 ///
@@ -82,7 +81,7 @@ struct TopicRecovery {
     private func importer(of partition: Int, logStart: Int64) async throws -> PartitionImporter {
         try await PartitionImporter(
             client,
-            TopicPartition(name, Int32(partition)),
+            MartletClientCore.TopicPartition(name, Int32(partition)),
             source: source,
             logStart: logStart,
             codecs: .system

@@ -1,13 +1,11 @@
 import MartletCLISupport
-import MartletEncryption
 import MartletEnvironment
 import MartletGroups
-import MartletJournal
 import MartletModel
 import MartletNode
 import MartletNodeSettings
 import MartletRaftCore
-import MartletSegments
+import MartletStorage
 import MartletSystemEnvironment
 
 /// The data directory of a node that starts with a saved keyspace; the first write creates it.

@@ -1,4 +1,3 @@
-import MartletBytes
 import MartletCLISupport
 import MartletCryptography
 import MartletGroups

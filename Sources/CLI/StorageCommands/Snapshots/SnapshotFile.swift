@@ -1,13 +1,11 @@
 import MartletBackup
-import MartletBytes
 import MartletCLISupport
 import MartletClientCore
 import MartletCryptography
 import MartletEnvironment
-import MartletEtcdSnapshot
 import MartletGroups
 import MartletKeyspace
-import MartletKeyspaceModel
+import MartletMirroring
 import MartletModel
 import MartletNodeSettings
 import MartletSystemEnvironment

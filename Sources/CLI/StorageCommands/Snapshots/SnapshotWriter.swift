@@ -1,9 +1,9 @@
 import MartletCLISupport
 import MartletCryptography
-import MartletFiles
-import MartletNodeSettings
-import MartletBytes
 import MartletEnvironment
+import MartletHost
+import MartletModel
+import MartletNodeSettings
 import MartletSystemEnvironment
 
 /// Writes a snapshot under a temporary name, and renames it once it is complete and durable.

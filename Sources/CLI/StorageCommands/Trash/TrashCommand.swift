@@ -3,9 +3,9 @@ import MartletCLISupport
 import MartletClientCore
 import MartletController
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletHost
+import MartletModel
 import MartletResources
-import MartletUserInput
 
 struct TrashCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

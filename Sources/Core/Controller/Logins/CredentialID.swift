@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// Names one session, token or certificate without revealing it.
 public struct CredentialID: Sendable, Hashable, Comparable, LosslessStringConvertible {

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletCryptography
+internal import MartletModel
 
 /// A user or tenant, by the name that certificates and OIDC tokens carry.
 ///

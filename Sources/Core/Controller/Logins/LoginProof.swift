@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// What a login rests on, so that it can be checked again wherever one of its requests takes effect.
 ///

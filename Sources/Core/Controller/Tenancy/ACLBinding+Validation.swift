@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 // A new rule must be able to match a request. The controller checks only `storageProblem`, because logs and
 // snapshots hold rules from releases that accepted more.

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// What an ACL allows or denies; the raw values are Kafka's `AclOperation` codes.
 public enum ACLOperation: UInt8, Sendable, CaseIterable {

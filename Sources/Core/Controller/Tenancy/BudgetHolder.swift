@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// The party that is charged for a resource that tenants share, which decides how much it may take.

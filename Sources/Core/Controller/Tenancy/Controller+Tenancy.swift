@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletModel
 
 // The tenancy records. A rejected change leaves the image as it was.

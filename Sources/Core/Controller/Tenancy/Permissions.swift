@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 /// What one caller may do in its tenant; it is valid until `Tenancy.version` changes.
 ///

@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 /// The cluster's tenants, and whether it requires authentication.
 public struct Tenancy: Sendable, Equatable {

@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 /// The rules for tenant names, which prefix the stored names of topics, keyspaces and users.
 public enum TenantName {

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletModel
 
 /// A key of an `OrderedTree`.

@@ -4,9 +4,9 @@ extension TreeNode {
     mutating func append(_ key: Key, _ value: Value) -> TreeNode? {
         guard isLeaf else { return appendInChild(key, value) }
         precondition(count == 0 || slots[count - 1].key.order(against: key) < 0, "key out of order")
-        guard count < Limits.treeSlotsMax else {
+        guard count < KeyspaceLimits.treeSlotsMax else {
             var sibling = TreeNode()
-            sibling.slots.reserveCapacity(Limits.treeSlotsMax)
+            sibling.slots.reserveCapacity(KeyspaceLimits.treeSlotsMax)
             sibling.insertSlot(key, value, at: 0)
             return sibling
         }
@@ -19,7 +19,7 @@ extension TreeNode {
             if value.isLive { liveCount += 1 }
             return nil
         }
-        guard count < Limits.treeSlotsMax else { return TreeNode(only: added) }
+        guard count < KeyspaceLimits.treeSlotsMax else { return TreeNode(only: added) }
         insert(child: added, at: count)
         return nil
     }

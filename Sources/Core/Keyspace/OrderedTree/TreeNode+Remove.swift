@@ -22,7 +22,7 @@ extension TreeNode {
 
     /// Merges an underfull child with a sibling, or redistributes their slots evenly.
     private mutating func mend(_ index: Int) {
-        guard children[index].count < Limits.treeSlotsMin else { return }
+        guard children[index].count < KeyspaceLimits.treeSlotsMin else { return }
         if children[index].count == 0 {
             _ = removeChild(at: index)
             return
@@ -32,7 +32,7 @@ extension TreeNode {
         var right = removeChild(at: left + 1)
         let wanted = (children[left].count + right.count) / 2
         let liveBefore = children[left].liveCount
-        if wanted * 2 <= Limits.treeSlotsAfterJoinMax {
+        if wanted * 2 <= KeyspaceLimits.treeSlotsAfterJoinMax {
             children[left].append(right)
             liveCount += children[left].liveCount - liveBefore
         } else if children[left].count > wanted {
@@ -57,7 +57,10 @@ extension TreeNode {
 
     /// Merges the right sibling into this node; the result must fit in one node.
     private mutating func append(_ right: TreeNode) {
-        precondition(count + right.count <= Limits.treeSlotsMax, "merged nodes exceed one node")
+        precondition(
+            count + right.count <= KeyspaceLimits.treeSlotsMax,
+            "merged nodes exceed one node"
+        )
         liveMask |= right.liveMask << UInt64(count)
         liveCount += right.liveCount
         makeRoom(for: right.count)
@@ -68,7 +71,7 @@ extension TreeNode {
 
     /// Whether keys are in order, fingerprints and counts right, and no node is too full.
     var isWellFormed: Bool {
-        guard count <= Limits.treeSlotsMax else { return false }
+        guard count <= KeyspaceLimits.treeSlotsMax else { return false }
         for (index, slot) in slots.enumerated() {
             guard slot.fingerprint == slot.key.fingerprint(after: sharedPrefix),
                 (slot.value != nil) == isLeaf

@@ -51,7 +51,7 @@ extension TreeNode {
     }
 
     private mutating func insert(child: TreeNode, at index: Int, isLast: Bool) -> TreeNode? {
-        if count < Limits.treeSlotsMax {
+        if count < KeyspaceLimits.treeSlotsMax {
             insert(child: child, at: index)
             return nil
         }
@@ -71,7 +71,7 @@ extension TreeNode {
         at index: Int,
         isRightmost: Bool
     ) -> TreeNode? {
-        if count < Limits.treeSlotsMax {
+        if count < KeyspaceLimits.treeSlotsMax {
             insertSlot(key, value, at: index)
             return nil
         }
@@ -87,7 +87,7 @@ extension TreeNode {
     }
 
     mutating func insertSlot(_ key: Key, _ value: Value, at index: Int) {
-        precondition(count < Limits.treeSlotsMax, "inserting into a full leaf")
+        precondition(count < KeyspaceLimits.treeSlotsMax, "inserting into a full leaf")
         insertKey(key, value, at: index)
         let below: UInt64 = (1 << UInt64(index)) - 1
         liveMask = (liveMask & below) | ((liveMask & ~below) << 1)
@@ -120,7 +120,7 @@ extension TreeNode {
     /// Grows in small steps, because doubling would leave a third of a tree's memory unused.
     mutating func makeRoom(for added: Int) {
         guard count + added > slots.capacity else { return }
-        slots.reserveCapacity(min(count + added + count / 8, Limits.treeSlotsMax))
+        slots.reserveCapacity(min(count + added + count / 8, KeyspaceLimits.treeSlotsMax))
     }
 
     private var commonPrefix: Int { slots[0].key.sharedPrefix(with: slots[count - 1].key) }

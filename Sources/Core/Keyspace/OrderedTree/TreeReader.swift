@@ -63,10 +63,10 @@ struct TreeReader<Key: TreeKey, Value: TreeValue> {
         var first = 0
         while first < slots.count {
             rows &+= slots[first].fingerprint < fingerprint ? 1 : 0
-            first &+= Limits.treeSlotsPerRow
+            first &+= KeyspaceLimits.treeSlotsPerRow
         }
-        var low = max(0, rows &- 1) &* Limits.treeSlotsPerRow
-        let end = min(low &+ Limits.treeSlotsPerRow, slots.count)
+        var low = max(0, rows &- 1) &* KeyspaceLimits.treeSlotsPerRow
+        let end = min(low &+ KeyspaceLimits.treeSlotsPerRow, slots.count)
         for position in low..<end { low &+= slots[position].fingerprint < fingerprint ? 1 : 0 }
         var high = low
         while high < slots.count, slots[high].fingerprint == fingerprint { high &+= 1 }

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 // A committed write must have the outcome that it had, or would have had, before its operand was lost.
 // The digest in the index proves that two values differ, but neither their order nor that they are equal.

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 // Which values are in memory is local to a replica, and never changes the result of a request.
 extension Keyspace {

@@ -1,6 +1,4 @@
-internal import MartletBytes
-public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 
 extension Keyspace {
     /// The memory of the keys and values that a transaction returns in its larger branches.

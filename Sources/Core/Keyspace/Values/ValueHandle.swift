@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// Identifies a sequence of versions, in which a position means the same version on every replica.
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Sorts versions by value in bounded memory: it keeps a prefix of each, and reads again on a tie.
 struct ValueOrder {

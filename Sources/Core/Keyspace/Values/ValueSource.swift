@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// Supplies the values that a keyspace has evicted; it may block, so a shard never calls one.
 public protocol ValueSource: AnyObject, Sendable {
@@ -20,7 +20,7 @@ extension ValueSource {
 
     public func isLost(_ handle: ValueHandle) -> Bool { false }
 
-    public var sortedBytesMax: Int { Limits.sortedValueBytesMax }
+    public var sortedBytesMax: Int { KeyspaceLimits.sortedValueBytesMax }
 }
 
 /// Why this replica cannot supply a value; never the outcome of a committed command.

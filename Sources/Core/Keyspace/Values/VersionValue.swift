@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A version's value on this replica.
 enum VersionValue: Sendable {

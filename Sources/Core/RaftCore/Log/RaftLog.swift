@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletModel
 
 /// The in-memory log since the last compaction, and its persistence progress.

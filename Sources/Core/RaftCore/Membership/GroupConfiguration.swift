@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// The voters and learners of a group.

@@ -37,11 +37,11 @@ struct CompactionHistory: Sendable, Equatable {
     ///
     /// A consumer that reads the whole log within that time sees every deletion.
     mutating func advance(to end: Offset, at time: GroupTime, tombstonesFor milliseconds: Int64) {
-        precondition(marks.count <= Limits.compactionMarksMax, "too many compaction marks")
+        precondition(marks.count <= StreamLimits.compactionMarksMax, "too many compaction marks")
         if end > compaction.end {
             compaction.end = end
             // At the limit, merge the last two marks; this only prolongs retention.
-            if marks.count == Limits.compactionMarksMax { marks.removeLast() }
+            if marks.count == StreamLimits.compactionMarksMax { marks.removeLast() }
             marks.append(Mark(end: end, time: time))
         }
         let expired = marks.prefix { time.number - $0.time.number >= milliseconds }
@@ -70,7 +70,8 @@ extension Partition {
         guard !history.marks.isEmpty, !(isTiered && hasExpiredRemoteTombstones(after: milliseconds))
         else { return false }
         return history.hasOnlyExpiredMarks(at: now, after: milliseconds)
-            || now.number - time.number > milliseconds / Limits.timeRecordsPerTombstoneRetention
+            || now.number - time.number > milliseconds
+                / StreamLimits.timeRecordsPerTombstoneRetention
     }
 
     /// Advances the compaction target; fails with `offsetOutOfRange` above `compactableEnd`.

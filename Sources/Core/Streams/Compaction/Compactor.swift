@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// The part of a batch that survives compaction.
@@ -39,7 +38,7 @@ public struct Compactor: Sendable {
     private var aborted: [AbortedTransaction] = []
 
     /// Starts a local compaction; `partition` must be the state that matches the segments.
-    public init(_ partition: Partition, keysMax: Int = Limits.keysCompactedMax) {
+    public init(_ partition: Partition, keysMax: Int = StreamLimits.keysCompactedMax) {
         self.init(partition.compaction, after: .zero, keysMax: keysMax)
         use(aborted: partition.aborted.list)
     }

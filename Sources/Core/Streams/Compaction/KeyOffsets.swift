@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletCryptography
 internal import MartletModel
 

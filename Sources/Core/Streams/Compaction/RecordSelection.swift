@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The records of one batch that are kept, as runs of bytes, since a batch can have millions.
 struct RecordSelection {

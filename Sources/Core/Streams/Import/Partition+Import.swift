@@ -1,4 +1,3 @@
-internal import MartletBytes
 public import MartletModel
 
 /// Whether a partition takes imported batches or produced ones.

@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// When a partition's records were appended, by its leaders' clocks and not by their producers'.

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletModel
 
 /// A partition's in-memory batches, in offset order and possibly with gaps.
@@ -41,7 +40,7 @@ struct BatchLog: Sendable {
             chunks[firstChunk] = .forgotten
             firstChunk += 1
         }
-        guard firstChunk >= Limits.chunksForgottenMin, firstChunk * 2 >= chunks.count else {
+        guard firstChunk >= StreamLimits.chunksForgottenMin, firstChunk * 2 >= chunks.count else {
             return
         }
         chunks.removeFirst(firstChunk)
@@ -126,8 +125,8 @@ struct BatchChunk: Sendable {
     }
 
     var isFull: Bool {
-        isEnded || batches.count >= Limits.batchesPerChunkMax
-            || byteCount >= Limits.chunkBytesWanted
+        isEnded || batches.count >= StreamLimits.batchesPerChunkMax
+            || byteCount >= StreamLimits.chunkBytesWanted
     }
 
     mutating func append(_ batch: StoredBatch) {

@@ -23,7 +23,7 @@ struct LeaderEpochs: Sendable {
     mutating func note(_ epoch: LeaderEpoch, at offset: Offset) {
         // Terms never decrease; if a snapshot disagrees, keep the higher epoch.
         guard epoch > latest else { return }
-        if starts.count >= Limits.leaderEpochsMax { starts.removeFirst(starts.count / 2) }
+        if starts.count >= StreamLimits.leaderEpochsMax { starts.removeFirst(starts.count / 2) }
         starts.append(Start(epoch: epoch, offset: offset))
     }
 

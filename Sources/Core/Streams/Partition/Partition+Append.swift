@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 extension Partition {
@@ -125,19 +124,19 @@ extension Partition {
     private func makeRoomForTransaction() throws(PartitionRefusal) {
         // Replicas drop earlier entries at different times, so those must not count.
         let known = aborted.count(from: max(logStartOffset, compaction.end))
-        guard open.list.count < Limits.transactionsOpenMax,
-            open.list.count + known < Limits.transactionsAbortedMax
+        guard open.list.count < StreamLimits.transactionsOpenMax,
+            open.list.count + known < StreamLimits.transactionsAbortedMax
         else { throw .tooManyTransactions }
     }
 
     mutating func makeRoomForProducer() throws(PartitionRefusal) {
-        guard producers.count >= Limits.producersMax else { return }
+        guard producers.count >= StreamLimits.producersMax else { return }
         guard time >= noRoomForProducersBefore else { throw .tooManyProducers }
-        forgetProducers(silentFor: Limits.producerIdleMillisecondsMin)
-        guard producers.count >= Limits.producersMax else { return }
+        forgetProducers(silentFor: StreamLimits.producerIdleMillisecondsMin)
+        guard producers.count >= StreamLimits.producersMax else { return }
         // Avoid scanning the full table for every rejected producer.
         let oldest = producers.oldestUse ?? time
-        noRoomForProducersBefore = oldest + Limits.producerIdleMillisecondsMin
+        noRoomForProducersBefore = oldest + StreamLimits.producerIdleMillisecondsMin
         throw .tooManyProducers
     }
 }
@@ -174,7 +173,7 @@ extension ProducerState {
     private func checkOrder(of header: RecordBatchHeader) throws(PartitionRefusal) {
         let expected = nextSequence
         guard header.baseSequence != expected else { return }
-        let keepsAll = kept.count < Limits.batchesKeptPerProducer
+        let keepsAll = kept.count < StreamLimits.batchesKeptPerProducer
         guard let oldest = kept.first, header.lastSequence.precedes(sequence: expected),
             !keepsAll || !header.baseSequence.precedes(sequence: oldest.baseSequence)
         else { throw .outOfOrderSequence(expected: expected) }

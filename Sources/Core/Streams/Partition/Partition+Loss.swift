@@ -1,4 +1,3 @@
-internal import MartletBytes
 public import MartletModel
 
 extension Partition {

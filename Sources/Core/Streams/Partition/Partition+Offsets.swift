@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// A ListOffsets query that does not involve tiered storage.

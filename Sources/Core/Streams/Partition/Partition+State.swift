@@ -13,10 +13,10 @@ public enum PartitionStateKind: Sendable, CaseIterable {
     /// The memory that is counted for one item.
     public var itemBytes: Int {
         switch self {
-        case .producers: Limits.producerBytes
-        case .abortedTransactions: Limits.abortedTransactionBytes
-        case .shareGroups: Limits.shareGroupBytes
-        case .shareRecords: Limits.shareRangeBytes
+        case .producers: StreamLimits.producerBytes
+        case .abortedTransactions: StreamLimits.abortedTransactionBytes
+        case .shareGroups: StreamLimits.shareGroupBytes
+        case .shareRecords: StreamLimits.shareRangeBytes
         }
     }
 }

@@ -1,4 +1,3 @@
-internal import MartletBytes
 public import MartletModel
 
 /// The replicated state machine of one topic partition; copying is O(1).
@@ -132,7 +131,7 @@ public struct Partition: Sendable {
     mutating func advance(to time: GroupTime) {
         self.time = max(self.time, time)
         guard self.time >= nextProducerSweep else { return }
-        nextProducerSweep = self.time + Limits.producerSweepMilliseconds
+        nextProducerSweep = self.time + StreamLimits.producerSweepMilliseconds
         forgetProducers(silentFor: configuration.producerExpirationMilliseconds)
     }
 
@@ -156,7 +155,7 @@ public struct PartitionConfiguration: Sendable, Equatable {
     public var renamedAt: Offset?
 
     public init(
-        producerExpirationMilliseconds: Int64 = Limits.producerExpirationMillisecondsDefault
+        producerExpirationMilliseconds: Int64 = StreamLimits.producerExpirationMillisecondsDefault
     ) {
         self.producerExpirationMilliseconds = producerExpirationMilliseconds
     }

@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 /// Rebuilds a partition from snapshot chunks.
 public struct PartitionAssembler: Sendable {
@@ -82,8 +81,8 @@ public struct PartitionAssembler: Sendable {
             }
             open.append(OpenTransaction(firstOffset: start, producerID: state.id))
         }
-        guard partition.producers.count < Limits.producersMax else {
-            throw .tooLarge("more than \(Limits.producersMax) producers")
+        guard partition.producers.count < StreamLimits.producersMax else {
+            throw .tooLarge("more than \(StreamLimits.producersMax) producers")
         }
         guard partition.producers.insert(state) else {
             throw .malformed("duplicate producer \(state.id)")
@@ -101,8 +100,8 @@ public struct PartitionAssembler: Sendable {
     }
 
     private mutating func add(_ start: LeaderEpochs.Start) throws(DecodeError) {
-        guard partition.epochs.starts.count < Limits.leaderEpochsMax else {
-            throw .tooLarge("more than \(Limits.leaderEpochsMax) leader epochs")
+        guard partition.epochs.starts.count < StreamLimits.leaderEpochsMax else {
+            throw .tooLarge("more than \(StreamLimits.leaderEpochsMax) leader epochs")
         }
         guard start.epoch > partition.epochs.latest,
             start.offset >= partition.epochs.starts.last?.offset ?? .zero

@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// The first byte of a chunk of a partition's snapshot; the numbers are on disk, and no other
@@ -86,7 +85,7 @@ public struct PartitionChunks: Sendable {
             clock.write(to: &chunk)
             partition.timeline.spans.write(to: &chunk)
         case .batches:
-            while chunk.count < Limits.snapshotChunkBytesWanted,
+            while chunk.count < StreamLimits.snapshotChunkBytesWanted,
                 let batch = partition.log.batch(at: &place)
             {
                 PartitionCodec.encode(batch, into: &chunk)
@@ -102,7 +101,7 @@ public struct PartitionChunks: Sendable {
     }
 
     private static func take<Item>(from items: inout ArraySlice<Item>) -> ArraySlice<Item> {
-        let taken = items.prefix(Limits.snapshotItemsPerChunk)
+        let taken = items.prefix(StreamLimits.snapshotItemsPerChunk)
         items.removeFirst(taken.count)
         return taken
     }

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletModel
 
 /// The parts of a partition's snapshot as bytes, little-endian.
@@ -63,7 +62,7 @@ enum PartitionCodec {
         let stamp = try reader.integer(UInt64.self)
         state.lastMarker = marker.map { LastMarker(offset: $0, epoch: markerEpoch, stamp: stamp) }
         let count = try reader.byte()
-        guard count <= Limits.batchesKeptPerProducer else {
+        guard count <= StreamLimits.batchesKeptPerProducer else {
             throw .malformed("invalid producer batch count \(count)")
         }
         for _ in 0..<count { state.keep(try keptBatch(from: &reader)) }
@@ -101,7 +100,9 @@ enum PartitionCodec {
         history.compaction.tombstonesEnd = try offset(from: &reader)
         let count = try reader.integer(UInt32.self)
         var last = CompactionHistory.Mark(end: history.compaction.tombstonesEnd, time: .zero)
-        guard count <= Limits.compactionMarksMax else { throw .malformed("\(count) compactions") }
+        guard count <= StreamLimits.compactionMarksMax else {
+            throw .malformed("\(count) compactions")
+        }
         for _ in 0..<count {
             let mark = CompactionHistory.Mark(
                 end: try offset(from: &reader),
@@ -198,7 +199,7 @@ enum PartitionCodec {
 
     private static func time(from reader: inout ByteReader) throws(DecodeError) -> GroupTime {
         let number = try reader.integer(Int64.self)
-        guard (0...2 * Limits.groupTimeMax).contains(number) else {
+        guard (0...2 * StreamLimits.groupTimeMax).contains(number) else {
             throw .malformed("invalid group time \(number)")
         }
         return GroupTime(number)

@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// A partition's log command other than a plain append.
@@ -193,7 +192,7 @@ extension PartitionConfiguration {
             guard renameCount > 0 else { throw .malformed("a rename count of zero") }
             expiration = try reader.integer()
         }
-        guard (1...Limits.groupTimeMax).contains(expiration) else {
+        guard (1...StreamLimits.groupTimeMax).contains(expiration) else {
             throw .malformed("invalid producer expiration of \(expiration) ms")
         }
         producerExpirationMilliseconds = expiration

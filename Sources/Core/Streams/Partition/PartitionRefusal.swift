@@ -23,7 +23,7 @@ public enum PartitionRefusal: Error, Equatable, Sendable {
     /// A later coordinator has written here: TRANSACTION_COORDINATOR_FENCED (52).
     case coordinatorFenced(current: Int32)
 
-    /// `Limits.producersMax` producers were recently active; the client may retry later.
+    /// `StreamLimits.producersMax` producers were recently active; the client may retry later.
     case tooManyProducers
 
     /// The limit on open or aborted transactions is reached; retriable once some end or are

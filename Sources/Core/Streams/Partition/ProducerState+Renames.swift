@@ -14,7 +14,7 @@ extension Partition {
         let idle = time.number - state.lastUsed.number
         let mayExpire =
             time >= nextProducerSweep && idle >= configuration.producerExpirationMilliseconds
-            || isCrowded && idle >= Limits.producerIdleMillisecondsMin
+            || isCrowded && idle >= StreamLimits.producerIdleMillisecondsMin
         return !mayExpire || state.transactionStart != nil
     }
 
@@ -25,7 +25,7 @@ extension Partition {
     }
 
     /// Whether unapplied entries may fill the table, which then evicts idle producers or rejects new ones.
-    private var isCrowded: Bool { producers.count > Limits.producersMax / 2 }
+    private var isCrowded: Bool { producers.count > StreamLimits.producersMax / 2 }
 }
 
 extension ProducerState {

@@ -35,8 +35,8 @@ public struct ProducerState: Sendable, Equatable {
     }
 
     mutating func keep(_ batch: KeptBatch) {
-        precondition(kept.count <= Limits.batchesKeptPerProducer, "too many retained batches")
-        if kept.count == Limits.batchesKeptPerProducer { kept.removeFirst() }
+        precondition(kept.count <= StreamLimits.batchesKeptPerProducer, "too many retained batches")
+        if kept.count == StreamLimits.batchesKeptPerProducer { kept.removeFirst() }
         kept.append(batch)
     }
 }

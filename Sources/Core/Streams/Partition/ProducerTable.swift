@@ -28,7 +28,7 @@ struct ProducerTable: Sendable {
 
     /// Inserts a producer, or returns false if its ID is present.
     mutating func insert(_ state: ProducerState) -> Bool {
-        if count >= buckets.count * Limits.producersPerBucket { grow() }
+        if count >= buckets.count * StreamLimits.producersPerBucket { grow() }
         let bucket = bucket(of: state.id)
         let place = place(of: state.id, in: bucket)
         guard place == buckets[bucket].count || buckets[bucket][place].id != state.id else {

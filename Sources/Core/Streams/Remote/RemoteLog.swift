@@ -1,4 +1,3 @@
-internal import MartletBytes
 public import MartletModel
 
 /// The replicated list of a partition's segments in the object store (KIP-405).

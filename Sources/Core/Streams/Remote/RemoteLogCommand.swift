@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// A change of a partition's ``RemoteLog``, which its leader proposes.

@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// A run of a partition's batches in the object store, as the partition's log records it.

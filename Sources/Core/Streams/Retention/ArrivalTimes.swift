@@ -24,7 +24,7 @@ public struct ArrivalTimes: Sendable {
         checkpoints.removeAll { $0.end <= logStart }
         guard undatedEnd > (checkpoints.last?.end ?? logStart) else { return }
         if checkpoints.count >= 2 {
-            let spacing = (now - checkpoints[0].time) / Limits.arrivalTimeResolution
+            let spacing = (now - checkpoints[0].time) / StreamLimits.arrivalTimeResolution
             if now - checkpoints[checkpoints.count - 2].time <= spacing { checkpoints.removeLast() }
         }
         checkpoints.append((undatedEnd, now))

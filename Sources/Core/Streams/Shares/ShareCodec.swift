@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 /// The first byte of a share command's action; the numbers are on disk.
 private enum ShareActionKind: UInt8 {

@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// A change of one share group's progress in a partition (KIP-932).

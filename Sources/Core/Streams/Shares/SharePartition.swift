@@ -1,4 +1,3 @@
-internal import MartletBytes
 public import MartletModel
 
 /// One share group's progress in one partition (KIP-932).

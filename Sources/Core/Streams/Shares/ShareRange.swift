@@ -1,4 +1,3 @@
-public import MartletBytes
 public import MartletModel
 
 /// Consecutive records that a share group has not finished, all in the same state.

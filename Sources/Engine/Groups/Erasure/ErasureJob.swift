@@ -1,5 +1,5 @@
 public import MartletModel
-public import MartletReplication
+public import MartletStorage
 
 /// A step of an erasure pass on the snapshot thread.
 public enum ErasureJob: Sendable {

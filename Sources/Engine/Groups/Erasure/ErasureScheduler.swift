@@ -1,7 +1,6 @@
 internal import MartletModel
-internal import MartletPartitionService
 internal import MartletRaftCore
-internal import MartletReplication
+internal import MartletStorage
 
 /// Runs the passes that remove deleted data from all of a shard's files (docs/design/journal.md).
 ///
@@ -63,8 +62,8 @@ final class ErasureScheduler {
         self.partitions = partitions
         self.output = output
         periodTicks = max(1, ticks / 2)
-        let delay = Int(Limits.firstErasureNanoseconds / settings.tickNanoseconds)
-        let halvings = min(settings.startsWithoutErasure, Limits.firstErasureHalvingsMax)
+        let delay = Int(ShardLimits.firstErasureNanoseconds / settings.tickNanoseconds)
+        let halvings = min(settings.startsWithoutErasure, ShardLimits.firstErasureHalvingsMax)
         firstDelayTicks = min(periodTicks, delay) >> halvings
         stage = .idle(until: engine.context.tick + firstDelayTicks)
         dueAt = engine.context.tick + ticks
@@ -73,14 +72,16 @@ final class ErasureScheduler {
     private var now: Tick { engine.context.tick }
 
     /// How long one replica or the journal may hold up a pass.
-    private var deadline: Tick { now + max(periodTicks / 2, Limits.erasureStepTicksMin) }
+    private var deadline: Tick { now + max(periodTicks / 2, ShardLimits.erasureStepTicksMin) }
 
     func tick() {
         if now > dueAt {
             dueAt = now + periodTicks
             engine.context.counters.erasuresOverdue += 1
             let late = (blockers ?? []) + active.map(\.replica.id)
-            engine.context.report(.erasureOverdue(Array(late.prefix(Limits.groupsErasedTogether))))
+            engine.context.report(
+                .erasureOverdue(Array(late.prefix(ShardLimits.groupsErasedTogether)))
+            )
         }
         guard !isJobRunning else { return }
         switch stage {
@@ -153,7 +154,7 @@ final class ErasureScheduler {
     private func fail(because groups: [GroupID]) { blockers = (blockers ?? []) + groups }
 
     private func admitGroups() -> [GroupID] {
-        let room = Limits.groupsErasedTogether - active.count { !$0.isWaiting }
+        let room = ShardLimits.groupsErasedTogether - active.count { !$0.isWaiting }
         var admitted: [GroupID] = []
         while admitted.count < room, let group = queued.popLast() {
             guard let replica = engine.replicas[group] else { continue }

@@ -1,8 +1,6 @@
 internal import MartletEnvironment
 internal import MartletModel
-internal import MartletPartitionService
-internal import MartletReplication
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletStreams
 
 /// Rewrites the segments that keep deleted data, during the snapshots of an erasure pass.

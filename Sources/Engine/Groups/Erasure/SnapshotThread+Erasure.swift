@@ -1,8 +1,6 @@
 internal import MartletEnvironment
-internal import MartletJournal
 internal import MartletModel
-internal import MartletReplication
-internal import MartletSegments
+internal import MartletStorage
 
 extension SnapshotThread {
     func erase(_ job: ErasureJob) -> StorageCompletion {

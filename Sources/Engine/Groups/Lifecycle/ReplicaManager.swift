@@ -1,12 +1,9 @@
-internal import MartletControlPlane
 internal import MartletController
 internal import MartletEnvironment
-internal import MartletJournal
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletPartitionService
 internal import MartletRaftCore
-internal import MartletReplication
+internal import MartletStorage
 
 /// Opens and deletes a shard's replicas as the metadata says.
 ///

@@ -1,7 +1,5 @@
-internal import MartletBytes
-public import MartletJournal
 internal import MartletModel
-internal import MartletReplication
+public import MartletStorage
 
 /// What holds for every group of the disk that a node starts from.
 public struct DiskCondition: Sendable {

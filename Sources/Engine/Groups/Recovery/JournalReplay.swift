@@ -1,9 +1,7 @@
-internal import MartletBytes
 internal import MartletEnvironment
-public import MartletJournal
 public import MartletModel
 internal import MartletRaftCore
-internal import MartletSegments
+public import MartletStorage
 public import MartletStreams
 
 extension SnapshotThread {

@@ -1,10 +1,7 @@
-internal import MartletBytes
 public import MartletEnvironment
-public import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
-public import MartletReplication
-internal import MartletSegments
+public import MartletStorage
 
 /// A group's newest snapshot that is intact, loaded.
 public struct LoadedSnapshot: Sendable {

@@ -1,10 +1,8 @@
-internal import MartletBytes
 internal import MartletController
 public import MartletEnvironment
-public import MartletJournal
 public import MartletModel
 public import MartletRaftCore
-internal import MartletValueFiles
+public import MartletStorage
 
 /// A group that a node holds from its first start on.
 public struct GroupSeed: Sendable {

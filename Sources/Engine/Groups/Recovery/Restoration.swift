@@ -1,9 +1,7 @@
-internal import MartletBytes
 public import MartletEnvironment
-public import MartletJournal
 public import MartletModel
 internal import MartletRaftCore
-public import MartletValueFiles
+public import MartletStorage
 
 /// Puts a saved keyspace where a node's first start finds it.
 public struct Restoration<Storage: Disk> {

@@ -1,9 +1,7 @@
 internal import MartletEnvironment
-internal import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
-internal import MartletSegments
-internal import MartletValueFiles
+internal import MartletStorage
 
 // A start deletes the segments that no snapshot lists, and frees the journal files that no segment refers
 // to. Finding no reference does not justify that. The journal's markers say which snapshots must exist, and

@@ -1,5 +1,5 @@
 public import MartletKeyspace
-public import MartletValueFiles
+public import MartletStorage
 
 /// Bounds the values in memory while a saved keyspace is loaded outside a node.
 public struct ValueSpool {

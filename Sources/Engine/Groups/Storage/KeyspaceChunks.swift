@@ -1,11 +1,8 @@
-internal import MartletAccess
-internal import MartletBytes
 internal import MartletEtcdWire
+internal import MartletFormats
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
-internal import MartletKeyspaceWire
 internal import MartletModel
-internal import MartletValueFiles
+internal import MartletStorage
 
 /// A keyspace as the chunks of its snapshot, one after the other, made from a copy.
 ///
@@ -93,7 +90,8 @@ struct KeyspaceChunks: Sendable {
                 return next()
             }
             chunk.byte(SnapshotChunkKind.keyspaceAccess.rawValue)
-            while chunk.count < Limits.snapshotChunkBytesWanted, let record = access.popFirst() {
+            while chunk.count < ShardLimits.snapshotChunkBytesWanted, let record = access.popFirst()
+            {
                 chunk.lengthPrefixed(record.encoded)
             }
         case .leases:
@@ -103,8 +101,8 @@ struct KeyspaceChunks: Sendable {
         case .records(let cursor):
             let (records, next) = keyspace.indexRecords(
                 from: cursor,
-                limit: Limits.snapshotRecordsPerChunk,
-                bytes: Limits.snapshotChunkBytesWanted
+                limit: ShardLimits.snapshotRecordsPerChunk,
+                bytes: ShardLimits.snapshotChunkBytesWanted
             )
             chunk.byte(SnapshotChunkKind.keyspaceRecords.rawValue)
             for indexed in records {
@@ -152,7 +150,7 @@ struct KeyspaceChunks: Sendable {
     }
 
     private mutating func takeLeases() -> ArraySlice<LeaseRecord> {
-        let taken = leases.prefix(Limits.snapshotLeasesPerChunk)
+        let taken = leases.prefix(ShardLimits.snapshotLeasesPerChunk)
         leases.removeFirst(taken.count)
         return taken
     }

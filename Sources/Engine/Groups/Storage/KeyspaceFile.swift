@@ -1,6 +1,6 @@
-public import MartletBytes
+internal import MartletFormats
 public import MartletKeyspace
-internal import MartletKeyspaceWire
+public import MartletModel
 
 /// Exports a copy of a keyspace as the bytes of its file, holding one chunk of values at a time.
 public struct KeyspaceFileWriter: Sendable {
@@ -24,8 +24,8 @@ public struct KeyspaceFileWriter: Sendable {
         while let start = next {
             let page = keyspace.indexRecords(
                 from: start,
-                limit: Limits.snapshotRecordsPerChunk,
-                bytes: Limits.snapshotChunkBytesWanted
+                limit: ShardLimits.snapshotRecordsPerChunk,
+                bytes: ShardLimits.snapshotChunkBytesWanted
             )
             chunkCount += 1
             chunkBytes += page.records.reduce(1) { $0 + KeyspaceCodec.encodedLength(of: $1) }
@@ -69,8 +69,8 @@ public struct KeyspaceFileWriter: Sendable {
         } else if let start = cursor {
             let page = try keyspace.snapshotRecords(
                 from: start,
-                limit: Limits.snapshotRecordsPerChunk,
-                bytes: Limits.snapshotChunkBytesWanted
+                limit: ShardLimits.snapshotRecordsPerChunk,
+                bytes: ShardLimits.snapshotChunkBytesWanted
             )
             var chunk = ByteWriter()
             chunk.byte(KeyspaceFile.ChunkKind.records.rawValue)

@@ -1,7 +1,7 @@
-public import MartletBytes
 internal import MartletCryptography
+public import MartletFormats
 public import MartletKeyspace
-public import MartletKeyspaceWire
+public import MartletModel
 
 /// Reads a keyspace's file back: first all of it for its digest, then chunk by chunk.
 public struct KeyspaceFileReader {
@@ -26,7 +26,7 @@ public struct KeyspaceFileReader {
         var hash = SHA256()
         var offset = 0
         while offset < end {
-            let bytes = read(offset, min(Limits.fileBytesReadAtOnce, end - offset))
+            let bytes = read(offset, min(ShardLimits.fileBytesReadAtOnce, end - offset))
             guard !bytes.isEmpty else { throw .damaged }
             hash.add(bytes)
             offset += bytes.count

@@ -1,7 +1,6 @@
 internal import MartletEnvironment
-internal import MartletJournal
 internal import MartletModel
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletStreams
 
 /// The segments of a shard's partitions, on the thread that writes their snapshots.

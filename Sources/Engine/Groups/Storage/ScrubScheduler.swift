@@ -1,9 +1,5 @@
-internal import MartletJournal
-internal import MartletKeyspaceService
 internal import MartletModel
-internal import MartletPartitionService
-internal import MartletReplication
-internal import MartletSegments
+internal import MartletStorage
 
 /// Has a shard's cold data verified at a bounded rate, and replaces what is corrupt.
 ///

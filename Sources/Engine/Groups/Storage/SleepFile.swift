@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletModel
-internal import MartletReplication
+internal import MartletStorage
 
 /// The file of a shard's `SleepReport`s: `clocks/sleep`, beside the folder of its groups.
 ///

@@ -1,10 +1,6 @@
-internal import MartletBytes
 internal import MartletEnvironment
-internal import MartletJournal
 internal import MartletModel
-internal import MartletReplication
-public import MartletSegments
-internal import MartletValueFiles
+public import MartletStorage
 
 /// A file that a snapshot names, and that a transfer sends behind it.
 public enum BundledFile: Sendable {

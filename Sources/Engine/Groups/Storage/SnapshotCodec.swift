@@ -1,14 +1,10 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletEnvironment
-internal import MartletJournal
 internal import MartletKeyspace
 internal import MartletModel
 internal import MartletRaftCore
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletStreams
-internal import MartletValueFiles
 
 /// The bytes of a state machine in a snapshot file: a metadata blob, then chunks.
 enum SnapshotCodec {
@@ -52,7 +48,7 @@ enum SnapshotCodec {
     ) throws(StorageError) {
         var start = 0
         repeat {
-            let end = min(chunk.count, start + MartletJournal.Limits.chunkBytesMax - 1)
+            let end = min(chunk.count, start + JournalLimits.chunkBytesMax - 1)
             var part = ByteWriter(capacity: end - start + 1)
             part.byte((end < chunk.count ? SnapshotChunkKind.fragment : kind).rawValue)
             part.slice(chunk[start..<end])

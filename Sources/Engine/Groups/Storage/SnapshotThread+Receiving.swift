@@ -1,13 +1,9 @@
-internal import MartletBytes
 internal import MartletEnvironment
-internal import MartletJournal
 internal import MartletKeyspace
 internal import MartletModel
 internal import MartletRaftCore
-internal import MartletReplication
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletStreams
-internal import MartletValueFiles
 
 // The follower's side of a snapshot on its way: chunks are written as they come, and the last makes it
 // complete. Nothing that the node could start from is touched before.

@@ -1,10 +1,8 @@
 internal import MartletEnvironment
-internal import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletStreams
-internal import MartletValueFiles
 
 /// A snapshot that is to be saved.
 struct SnapshotToSave {
@@ -187,8 +185,8 @@ extension SnapshotJob {
         var recordBytes = 0
         for job in jobs {
             if let last = parts.last, last[0].sharesSyncs(with: job),
-                last.count < Limits.snapshotsSavedTogetherMax,
-                recordBytes < Limits.recordBytesSavedTogether
+                last.count < ShardLimits.snapshotsSavedTogetherMax,
+                recordBytes < ShardLimits.recordBytesSavedTogether
             {
                 parts[parts.count - 1].append(job)
             } else {

@@ -1,10 +1,7 @@
-internal import MartletBytes
 internal import MartletEnvironment
-internal import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
-internal import MartletSegments
-internal import MartletValueFiles
+internal import MartletStorage
 
 // The sender's side of a transfer.
 extension SnapshotThread {
@@ -66,7 +63,7 @@ extension SnapshotThread {
             segments: try segments(in: latest),
             values: try valueFiles(in: latest)
         )
-        if bundles.count >= Limits.bundlesMax { bundles.removeFirst() }
+        if bundles.count >= ShardLimits.bundlesMax { bundles.removeFirst() }
         bundles.append((target, bundle))
         return bundle
     }

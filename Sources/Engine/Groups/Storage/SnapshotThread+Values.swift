@@ -1,9 +1,8 @@
 internal import MartletEnvironment
-internal import MartletJournal
 internal import MartletKeyspace
 internal import MartletModel
 internal import MartletRaftCore
-internal import MartletValueFiles
+internal import MartletStorage
 
 // The order is: new files, durable; the snapshot that lists them, durable; and, once no reader pins
 // them, the deletion of the files that it no longer lists.

@@ -1,10 +1,7 @@
-internal import MartletBytes
 public import MartletEnvironment
-public import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
-public import MartletSegments
-public import MartletValueFiles
+public import MartletStorage
 
 /// Carries out the jobs of snapshots, on a thread where they delay nobody or in the simulator.
 public final class SnapshotThread<Storage: Disk> {
@@ -62,7 +59,7 @@ public final class SnapshotThread<Storage: Disk> {
     /// `chunkBytes` of a snapshot go to a peer at a time.
     public init(
         _ snapshots: SnapshotStore<Storage>,
-        chunkBytes: Int = Limits.snapshotChunkBytes,
+        chunkBytes: Int = ShardLimits.snapshotChunkBytes,
         segments: SegmentSettings = SegmentSettings(),
         valueFiles: ValueFileSettings = ValueFileSettings()
     ) {
@@ -152,7 +149,7 @@ public final class SnapshotThread<Storage: Disk> {
             } catch .full {
                 // An index was to be made anew: the records are well, and the rest has time.
                 continue
-            } catch .failed where failedReads < Limits.failedReadsRepeatedMax {
+            } catch .failed where failedReads < ShardLimits.failedReadsRepeatedMax {
                 // A disk that has only failed to read may do better at the next step.
                 failedReads += 1
                 unscrubbed.append((group, number))

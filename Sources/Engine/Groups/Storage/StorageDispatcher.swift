@@ -1,11 +1,6 @@
-internal import MartletControlPlane
-internal import MartletKeyspaceService
 internal import MartletModel
-internal import MartletPartitionService
 internal import MartletRaftCore
-internal import MartletReplication
-internal import MartletSegments
-internal import MartletValueFiles
+internal import MartletStorage
 
 /// Passes each result of the storage threads to the component that asked for it.
 struct StorageDispatcher {

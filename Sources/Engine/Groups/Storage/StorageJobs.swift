@@ -1,13 +1,8 @@
-public import MartletBytes
 public import MartletController
-public import MartletCoordinators
-public import MartletJournal
 public import MartletModel
 public import MartletRaftCore
-public import MartletReplication
-public import MartletSegments
-internal import MartletStreams
-public import MartletValueFiles
+public import MartletStorage
+public import MartletStreams
 
 /// Work that reads or writes snapshot files.
 public enum SnapshotJob: Sendable {

@@ -1,8 +1,7 @@
-internal import MartletBytes
 public import MartletEnvironment
-public import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
+public import MartletStorage
 
 /// Carries out the journal's jobs, on the journal's thread or in the simulator.
 public final class JournalThread<Storage: Disk> {
@@ -91,7 +90,7 @@ public final class JournalThread<Storage: Disk> {
         } catch {
             return completion(for: error)
         }
-        let isLong = journal.fileCount > Limits.journalFilesUnreleasedMax
+        let isLong = journal.fileCount > ShardLimits.journalFilesUnreleasedMax
         return isLong && journal.fileCount != fileCountTold ? pinned() : nil
     }
 

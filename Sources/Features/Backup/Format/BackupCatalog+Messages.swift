@@ -1,6 +1,5 @@
 internal import FoundationEssentials
-internal import MartletBytes
-public import MartletKeyspaceModel
+public import MartletModel
 
 extension BackupCatalog.ACL {
     public init(_ acl: TenantACL) {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The backups that must exist in a store, so that a listing is never the only evidence.
 ///

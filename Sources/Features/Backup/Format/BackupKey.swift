@@ -1,6 +1,6 @@
 internal import Crypto
 internal import FoundationEssentials
-internal import MartletBytes
+internal import MartletModel
 
 /// A backup's data key, encrypted by a node's wrapping key.
 public struct WrappedKey: Codable, Sendable, Equatable {

@@ -1,9 +1,8 @@
-public import MartletBytes
 internal import FoundationEssentials
 internal import MartletCryptography
 internal import MartletEnvironment
-internal import MartletJSON
-public import MartletUserInput
+public import MartletHost
+public import MartletModel
 
 /// What can be known about a backup without its key.
 public struct BackupSummary: Codable, Sendable, Equatable {

@@ -1,6 +1,5 @@
-public import MartletBytes
 public import MartletController
-public import MartletKeyspaceModel
+public import MartletModel
 internal import MartletResources
 
 /// What backups need of a cache prefix's rule; the property names are the stored format.

@@ -1,6 +1,6 @@
 public import FoundationEssentials
-internal import MartletBytes
 public import MartletController
+internal import MartletModel
 
 /// The positions of groups that a backup lacks, which a restore saves before it deletes their topics.
 ///

@@ -1,5 +1,5 @@
-internal import MartletBytes
 public import MartletController
+internal import MartletModel
 
 /// What any node needs to undo a restore's change of a tenant's quotas.
 ///

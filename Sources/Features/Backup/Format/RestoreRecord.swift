@@ -1,5 +1,5 @@
-internal import MartletBytes
 public import MartletController
+internal import MartletModel
 
 /// What any node needs to resume a restore; it exists until that succeeds or is abandoned (docs/design/backups.md).
 ///

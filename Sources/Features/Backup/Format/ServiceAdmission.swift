@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// The part of a service's stored policy that decides who may call it.
 public struct ServiceAdmission: Sendable {

@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletCryptography
+internal import MartletFormats
 internal import MartletKeyspace
-internal import MartletKeyspaceWire
+internal import MartletModel
 
 /// One version of a key, as `KeyspaceCodec` encodes it.
 struct EncodedVersion: Sendable {

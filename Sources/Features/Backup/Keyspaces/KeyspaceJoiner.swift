@@ -1,6 +1,6 @@
 internal import FoundationEssentials
-public import MartletBytes
-internal import MartletKeyspaceWire
+internal import MartletFormats
+public import MartletModel
 
 /// Turns a keyspace's chunks in a backup into a file like that of `Maintenance.Snapshot`.
 public struct KeyspaceJoiner: Sendable {

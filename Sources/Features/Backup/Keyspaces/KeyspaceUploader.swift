@@ -1,5 +1,5 @@
-public import MartletBytes
-internal import MartletKeyspaceWire
+internal import MartletFormats
+public import MartletModel
 
 /// Stores the file of `Maintenance.Snapshot` in a backup.
 ///

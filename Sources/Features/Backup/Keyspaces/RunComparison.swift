@@ -1,6 +1,6 @@
 internal import FoundationEssentials
-internal import MartletBytes
 internal import MartletCryptography
+internal import MartletModel
 
 /// Finds out by their digests which versions of a stored run a keyspace still has.
 struct RunComparison: Sendable {

@@ -1,5 +1,4 @@
 internal import FoundationEssentials
-internal import MartletBytes
 internal import MartletKeyspace
 internal import MartletModel
 

@@ -1,11 +1,10 @@
 internal import FoundationEssentials
-public import MartletBytes
 internal import MartletClientCore
 internal import MartletCompression
+internal import MartletHost
 public import MartletKafkaWire
 public import MartletModel
 public import MartletStreams
-internal import MartletUserInput
 
 /// The log of one partition.
 public protocol PartitionSource: Sendable {

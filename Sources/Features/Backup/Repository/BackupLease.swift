@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletEnvironment
-internal import MartletObjectStorage
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletModel
+internal import MartletRemote
 internal import Synchronization
 
 /// An object that tells the garbage collector that a job is using chunks which no manifest may list.

@@ -1,8 +1,8 @@
 internal import MartletClientCore
-public import MartletBytes
 internal import MartletEnvironment
-internal import MartletObjectStorage
-internal import MartletUserInput
+internal import MartletHost
+public import MartletModel
+internal import MartletRemote
 
 /// Reads one backup, and checks every object against the manifest.
 public struct BackupReader: Sendable {

@@ -1,7 +1,7 @@
-internal import MartletBytes
-internal import MartletObjectStorage
+internal import MartletHost
+internal import MartletModel
+internal import MartletRemote
 public import MartletResources
-internal import MartletUserInput
 
 extension BackupRepository {
     /// What deleting a backup would lose, as far as the store can tell.

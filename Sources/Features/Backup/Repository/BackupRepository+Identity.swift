@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletObjectStorage
+internal import MartletModel
+internal import MartletRemote
 
 extension BackupRepository {
     private static let identities = "backups/stores/"

@@ -1,6 +1,6 @@
-internal import MartletBytes
-internal import MartletObjectStorage
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletModel
+internal import MartletRemote
 
 extension BackupRepository {
     /// The IDs of the finished backups, oldest first to the second.

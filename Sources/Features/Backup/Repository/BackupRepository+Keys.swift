@@ -1,5 +1,5 @@
-internal import MartletObjectStorage
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletRemote
 
 extension BackupRepository {
     /// Wraps an encrypted backup's data key with `new`, by replacing only its manifest.

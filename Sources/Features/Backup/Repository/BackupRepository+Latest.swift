@@ -1,5 +1,5 @@
 internal import MartletController
-internal import MartletUserInput
+internal import MartletHost
 
 extension BackupRepository {
     /// The ID that a request names; `latest` is the newest backup that has what the request selects.

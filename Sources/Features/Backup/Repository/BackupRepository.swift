@@ -1,6 +1,6 @@
-internal import MartletBytes
-public import MartletObjectStorage
-public import MartletUserInput
+public import MartletHost
+internal import MartletModel
+public import MartletRemote
 
 /// The backups in an object store; none of its operations needs a cluster or a key.
 ///

@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletEnvironment
-internal import MartletObjectStorage
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletModel
+internal import MartletRemote
 
 /// Uploads the objects of one backup, and then its manifest.
 public actor BackupWriter {

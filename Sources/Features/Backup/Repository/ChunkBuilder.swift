@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletModel
+public import MartletModel
 internal import MartletStreams
 
 /// Cuts a sequence of bytes into chunks, and uploads those that the parent backup lacks.

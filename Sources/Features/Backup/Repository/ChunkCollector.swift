@@ -1,5 +1,5 @@
-internal import MartletObjectStorage
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletRemote
 
 /// Deletes the objects that no backup uses (docs/design/backups.md).
 ///

@@ -1,6 +1,6 @@
 internal import FoundationEssentials
-internal import MartletBytes
-internal import MartletObjectStorage
+internal import MartletModel
+internal import MartletRemote
 
 /// The records through which a cluster's nodes see and cancel each other's jobs.
 ///

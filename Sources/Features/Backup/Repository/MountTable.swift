@@ -1,4 +1,4 @@
-public import MartletFiles
+public import MartletHost
 
 /// What a machine's mounts say about a directory that has never held a backup.
 public struct MountTable: Sendable {

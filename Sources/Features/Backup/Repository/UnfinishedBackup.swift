@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
-internal import MartletObjectStorage
+internal import MartletModel
+internal import MartletRemote
 
 /// The records of a backup that is running or has failed, by which a later one reuses its uploads
 /// (docs/design/backups.md).

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletEnvironment
-internal import MartletObjectStorage
+internal import MartletModel
+internal import MartletRemote
 
 /// Writes the records of a running backup, which `UnfinishedBackup` describes.
 actor UploadRecorder {

@@ -1,10 +1,8 @@
-public import MartletBytes
 public import MartletClientCore
 internal import MartletEnvironment
 internal import MartletEtcdWire
-public import MartletKeyspaceModel
-public import MartletKeyspaceWire
-internal import MartletModel
+public import MartletFormats
+public import MartletModel
 internal import MartletResilience
 
 /// Fills a new or untouched keyspace from a snapshot of any size.

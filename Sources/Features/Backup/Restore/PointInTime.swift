@@ -1,9 +1,8 @@
 internal import FoundationEssentials
-public import MartletBytes
 internal import MartletClientCore
-internal import MartletModel
-public import MartletStreams
-internal import MartletUserInput
+internal import MartletHost
+public import MartletModel
+internal import MartletStreams
 
 extension BackupCatalog.Tenant {
     /// Keeps the records that had been committed by `time`, and moves the groups back to the new ends.

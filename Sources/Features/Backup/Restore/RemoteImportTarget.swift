@@ -1,6 +1,6 @@
 public import MartletClientCore
 internal import MartletEtcdWire
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// The connection through which a command or a mirror imports; a node's own jobs need none.
 private final class RemoteImportTarget: ImportTarget {

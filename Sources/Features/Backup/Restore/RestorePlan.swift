@@ -1,6 +1,6 @@
 internal import MartletController
+public import MartletHost
 internal import MartletModel
-public import MartletUserInput
 
 /// The part of a catalog that a request selects, with its new names and adapted to the target cluster.
 public struct RestorePlan: Sendable {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The memory that a batch may take at its home beyond its requests, for replies and for rows that it generates.
 ///

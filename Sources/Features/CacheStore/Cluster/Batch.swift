@@ -1,7 +1,6 @@
-public import MartletBytes
 public import MartletController
+public import MartletFormats
 public import MartletModel
-public import MartletRESPWire
 
 /// Operations of one connection, all of which have the same home.
 public struct Batch: Sendable {

@@ -1,7 +1,6 @@
-public import MartletBytes
-public import MartletCacheScripts
 internal import MartletController
-public import MartletRESPWire
+public import MartletFormats
+public import MartletModel
 
 public typealias KeyAccess = (key: CacheKey, access: Command.Access)
 

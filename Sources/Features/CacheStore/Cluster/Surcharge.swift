@@ -1,5 +1,5 @@
-public import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+public import MartletModel
 
 /// What the receiving node still has to do for executed operations: charge the quotas, and publish messages.
 ///

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// An integer of up to 64 bits in a string, whose first bit is the highest of its first byte.
 private struct BitField {

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// A union, intersection or difference of sets or sorted sets.
 struct Combination {

@@ -1,5 +1,5 @@
-internal import MartletBytes
-public import MartletRESPWire
+public import MartletFormats
+internal import MartletModel
 
 /// The commands that the cache serves, and the operations into which it splits them.
 ///

@@ -1,5 +1,5 @@
-public import MartletBytes
-public import MartletRESPWire
+public import MartletFormats
+public import MartletModel
 
 /// An error reply; where Redis has the same error, the text is the same, because clients match it.
 public struct CommandError: Error, Sendable, Equatable {

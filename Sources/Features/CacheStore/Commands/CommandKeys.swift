@@ -1,5 +1,5 @@
-internal import MartletBytes
-public import MartletRESPWire
+public import MartletFormats
+internal import MartletModel
 
 extension Command {
     /// The position of a key in a request, and what the command does with the key.

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// A command whose effect on one key depends on others, all of which are in one store.
 ///

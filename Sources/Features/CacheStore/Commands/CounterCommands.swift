@@ -1,6 +1,6 @@
 internal import FoundationEssentials
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 extension KeySlot {
     mutating func count(

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 extension KeySlot {
     /// What a payload may expand to: as much as a reply, in more elements than one command may write.

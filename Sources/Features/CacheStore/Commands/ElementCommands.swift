@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 // What hashes, sets and sorted sets have in common.
 extension KeySlot {

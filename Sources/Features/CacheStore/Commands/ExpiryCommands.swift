@@ -1,4 +1,4 @@
-internal import MartletRESPWire
+internal import MartletFormats
 
 extension KeySlot {
     /// Converts a command's time to milliseconds since the Unix epoch.

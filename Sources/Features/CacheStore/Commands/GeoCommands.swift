@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// The arguments of `GEOSEARCH`, `GEORADIUS` and their variants.
 private struct GeoQuery {

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// A pattern of `SCAN` and `KEYS`: `*`, `?`, `[a-c]`, `[^a]`, and `\` before a literal byte.
 ///

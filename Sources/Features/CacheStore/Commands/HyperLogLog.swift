@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A HyperLogLog of 16,384 registers in the string format of Redis, so that values can move both ways.
 ///

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 // Whole keys of any type. The exported form is part of the peer protocol:
 //

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 extension CompoundCommand {
     /// A run of bytes that two strings share, by its start in each.

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 extension CompoundCommand {
     /// The encodings that Redis uses for large values; a type has only one here.

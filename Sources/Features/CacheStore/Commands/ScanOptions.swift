@@ -1,5 +1,5 @@
-public import MartletBytes
-public import MartletRESPWire
+public import MartletFormats
+public import MartletModel
 
 /// The options of `SCAN`, `HSCAN`, `SSCAN` and `ZSCAN`.
 public struct ScanOptions: Sendable {

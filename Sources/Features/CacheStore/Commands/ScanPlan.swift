@@ -1,5 +1,5 @@
-internal import MartletBytes
-public import MartletRESPWire
+public import MartletFormats
+internal import MartletModel
 
 /// One call of `SCAN` in one home.
 ///

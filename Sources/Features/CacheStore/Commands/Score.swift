@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 extension Double {
     /// Parses a decimal number or an infinity; a number that overflows or underflows is invalid.

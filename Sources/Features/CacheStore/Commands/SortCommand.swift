@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// The argument of `BY` or `GET`: a key in which `*` stands for an element, perhaps with `->` and a field.
 private enum KeyPattern {

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// A part of a sorted set, as the arguments of `ZRANGE` and its relatives select it.
 struct SortedRange {

@@ -1,6 +1,6 @@
-internal import MartletBytes
 public import MartletController
-public import MartletRESPWire
+public import MartletFormats
+internal import MartletModel
 
 extension Store {
     /// Executes a request with a valid arity on one key, and writes exactly one reply.

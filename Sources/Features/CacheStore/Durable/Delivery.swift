@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKeyspace
+internal import MartletModel
 
 /// The identity of a forwarded batch that may write, by which it takes effect once however often it is sent.
 ///

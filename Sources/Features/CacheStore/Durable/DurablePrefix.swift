@@ -1,6 +1,6 @@
-public import MartletBytes
 public import MartletController
-internal import MartletRESPWire
+internal import MartletFormats
+public import MartletModel
 
 /// The keys that begin with some bytes, in all databases, and their partitions (docs/design/durable.md).
 public struct DurablePrefix: Sendable, Equatable {

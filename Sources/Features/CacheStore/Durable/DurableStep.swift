@@ -1,6 +1,6 @@
-public import MartletBytes
 public import MartletController
-internal import MartletRESPWire
+internal import MartletFormats
+public import MartletModel
 
 /// What a batch asks of a durable prefix's partition; its form is part of the peer protocol.
 public struct DurableStep: Sendable, Equatable {

@@ -1,7 +1,6 @@
-public import MartletBytes
 public import MartletController
+internal import MartletFormats
 public import MartletModel
-internal import MartletRESPWire
 internal import Synchronization
 
 /// The clients that wait for what other clients do: this node's blocked ones, and the subscribers of all nodes.

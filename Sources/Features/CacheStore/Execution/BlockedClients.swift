@@ -1,4 +1,3 @@
-internal import MartletBytes
 public import MartletController
 public import MartletModel
 internal import Synchronization

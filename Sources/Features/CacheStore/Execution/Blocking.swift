@@ -1,5 +1,5 @@
-public import MartletBytes
-public import MartletRESPWire
+public import MartletFormats
+public import MartletModel
 
 extension Command {
     /// How many milliseconds a request with a valid arity may wait; zero is for ever, and nil not at all.

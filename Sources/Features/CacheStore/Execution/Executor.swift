@@ -1,7 +1,6 @@
-internal import MartletBytes
-public import MartletCacheScripts
 public import MartletController
-public import MartletRESPWire
+public import MartletFormats
+internal import MartletModel
 
 /// Executes one unit, which is a command, a script or a transaction, in any home.
 struct Executor {

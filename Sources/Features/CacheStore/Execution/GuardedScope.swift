@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// Keeps a unit within its `Reach` wherever it uses keys that the receiving node has not checked.
 final class GuardedScope {

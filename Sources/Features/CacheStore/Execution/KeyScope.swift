@@ -1,5 +1,5 @@
-internal import MartletBytes
-public import MartletRESPWire
+public import MartletFormats
+internal import MartletModel
 
 /// A home of keys, as the `Executor` of one unit uses it; commands find the keys in the executor's store.
 protocol KeyScope: AnyObject {

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// What a batch may do with keys that its requests do not name, and which of them are in its home.
 ///

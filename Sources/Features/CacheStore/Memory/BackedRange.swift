@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// Consecutive keys of database 0 that one rule backs with a keyspace.
 public struct BackedRange: Sendable, Equatable {

@@ -1,5 +1,5 @@
-public import MartletBytes
 public import MartletController
+public import MartletModel
 
 /// Some volatile keys of a tenant on their way to its next owner; the encoding is part of the peer protocol.
 ///

@@ -1,7 +1,6 @@
-internal import MartletBytes
-public import MartletCacheScripts
 public import MartletController
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// Executes batches in a tenant's memory partition; every call needs the store's lock.
 ///

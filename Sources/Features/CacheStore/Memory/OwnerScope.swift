@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// A tenant's memory partition, as one unit uses it: volatile keys, and what is at hand of the backed ones.
 ///

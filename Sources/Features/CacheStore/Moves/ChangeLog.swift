@@ -1,5 +1,5 @@
-internal import MartletBytes
 public import MartletController
+internal import MartletModel
 
 /// The moving keys of one stripe that have been written, removed or watched since a move last looked.
 final class ChangeLog {

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// The keys whose longest matching prefix is `prefix`, which differs by database because only the first is backed.
 public struct KeyFilter: Sendable, Equatable {

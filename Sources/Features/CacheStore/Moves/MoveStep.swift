@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// What the driver of a move asks of a durable partition; doing a step twice in a row is harmless.
 public struct MoveStep: Sendable {

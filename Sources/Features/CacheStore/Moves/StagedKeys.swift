@@ -1,6 +1,6 @@
-internal import MartletBytes
 public import MartletController
 internal import MartletKeyspace
+internal import MartletModel
 
 /// The keys on their way into memory, which no command sees until they are installed.
 public final class StagedKeys {

@@ -1,5 +1,5 @@
-public import MartletBytes
 internal import MartletController
+public import MartletModel
 
 /// A key with its hashes, which are computed before the store is locked.
 public struct CacheKey: Sendable, Hashable {

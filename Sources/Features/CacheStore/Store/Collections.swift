@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 // What the commands need of a collection, which is in memory or in the rows of a durable prefix.
 

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// A key of the cache with its value, a field of a hash, or a member of a set.
 struct Entry {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A hash table whose entries lie in one array without gaps, so that they can be sampled and scanned.
 ///

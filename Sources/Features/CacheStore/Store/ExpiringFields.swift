@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A hash whose fields may expire, as it is at one time: expired fields are absent, whether reclaimed or not.
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// One key while a command works on it, whether it is present or not.
 struct KeySlot {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// What a value with `OrderedRows` keeps beside its key, where reading it takes no search.
 struct RowSummary: Equatable {

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletController
+internal import MartletModel
 
 /// Lets the changes to some keys be undone, at a cost that does not depend on the size of their values.
 final class Savepoint {

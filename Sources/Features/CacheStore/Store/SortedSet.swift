@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Members with scores, found by name in a hash table and by rank or score in a tree.
 final class SortedSet: ScoredSet {

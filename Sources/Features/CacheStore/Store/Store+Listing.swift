@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletController
+internal import MartletModel
 
 // Listings of a tenant's keys, which leave out the copies of backed ones.
 extension Store {

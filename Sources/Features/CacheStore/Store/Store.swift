@@ -1,7 +1,6 @@
-public import MartletBytes
 public import MartletController
-internal import MartletModel
-internal import MartletRESPWire
+internal import MartletFormats
+public import MartletModel
 internal import Synchronization
 
 /// The keys of all tenants on one node, under one memory limit.

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// The elements of a list, each in an allocation of its own.
 final class ValueList: ElementList {

@@ -1,5 +1,5 @@
-internal import MartletBytes
 public import MartletController
+internal import MartletModel
 
 /// The versions of keys under `WATCH`; a change of a key ends its registration.
 ///

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// A consumer group of a `StreamValue`, whose conventions its rows follow.
 ///
@@ -14,7 +14,7 @@ final class ConsumerGroup {
 
     /// An entry that a consumer has got and not acknowledged.
     struct Delivery {
-        let id: StreamID
+        let id: StreamEntryID
         var consumer: ByteSlice
         var time: Int64
         var count: UInt64
@@ -26,7 +26,7 @@ final class ConsumerGroup {
     let number: UInt64
 
     /// `save` must follow a change of these two.
-    var lastDelivered: StreamID
+    var lastDelivered: StreamEntryID
     var entriesRead: Int64?
 
     let pending: IDIndex
@@ -107,7 +107,7 @@ final class ConsumerGroup {
         return IDIndex(rows: rows, prefix: prefix)
     }
 
-    func delivery(_ id: StreamID) -> Delivery? {
+    func delivery(_ id: StreamEntryID) -> Delivery? {
         guard let value = rows[pending.key(of: id)] else { return nil }
         var reader = ByteReader(value)
         let (time, count) = (Int64(truncatingIfNeeded: reader.number()), reader.number())
@@ -133,7 +133,7 @@ final class ConsumerGroup {
         }
     }
 
-    func acknowledge(_ id: StreamID) -> Bool {
+    func acknowledge(_ id: StreamEntryID) -> Bool {
         guard let former = delivery(id) else { return false }
         rows[pending(of: former.consumer).key(of: id)] = nil
         rows[pending.key(of: id)] = nil

@@ -1,5 +1,5 @@
-internal import MartletBytes
-public import MartletRESPWire
+public import MartletFormats
+internal import MartletModel
 
 extension Command {
     /// The arguments of each subcommand, and its arity as in a `Signature`.
@@ -84,7 +84,7 @@ extension KeySlot {
         guard request.count <= 8 else { throw .subcommandSyntax(in: request) }
         let id =
             switch request[4] {
-            case "$": existing?.lastID ?? StreamID.zero
+            case "$": existing?.lastID ?? StreamEntryID.zero
             case "-" where !isNew, "+" where !isNew: try request.streamBound(4)
             default: try request.streamID(4)
             }

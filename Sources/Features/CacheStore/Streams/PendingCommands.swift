@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 // `XPENDING`, `XCLAIM` and `XAUTOCLAIM`.
 extension KeySlot {
@@ -51,8 +51,8 @@ extension KeySlot {
             "Invalid min-idle-time argument for XCLAIM"
         )
         let (name, now) = (try request.storedName(3), now)
-        let ids = request.arguments.dropFirst(5).lazy.map { StreamID($0) }.prefix { $0 != nil }
-            .reduce(into: [StreamID]()) { $0.append($1 ?? .zero) }
+        let ids = request.arguments.dropFirst(5).lazy.map { StreamEntryID($0) }.prefix { $0 != nil }
+            .reduce(into: [StreamEntryID]()) { $0.append($1 ?? .zero) }
         let options = try ClaimOptions(request, from: 5 + ids.count, now: now)
         store.charge(changing: 3 * ids.count)
         var (entries, byteCount) = ([StreamValue.Item](), 0)
@@ -97,7 +97,7 @@ extension KeySlot {
         let ranks = group.pending.ranks(from: start)
         try store.spend(changing: min(10 * count, ranks.count))
         var rest = group.pending.ids(at: ranks.prefix(10 * count + 1))[...]
-        var (claimed, deleted) = ([StreamValue.Item](), [StreamID]())
+        var (claimed, deleted) = ([StreamValue.Item](), [StreamEntryID]())
         var bytesLeft = StreamRead.bytesMax
         changeGroups {
             for id in rest.prefix(10 * count)
@@ -183,7 +183,7 @@ private struct ClaimOptions {
     private(set) var omitsFields = false
     private(set) var time: Int64
     private(set) var count: UInt64?
-    private(set) var lastID = StreamID.zero
+    private(set) var lastID = StreamEntryID.zero
 
     init(_ request: Request, from first: Int, now: Int64) throws(CommandError) {
         var index = first

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 extension KeySlot {
     mutating func executeOnStream(
@@ -143,7 +143,7 @@ extension KeySlot {
             CommandError("ERR The ID specified in XSETID is smaller than \(reason)")
         }
         let id = try request.streamID(2)
-        var (added, maxDeleted) = (UInt64?.none, StreamID.zero)
+        var (added, maxDeleted) = (UInt64?.none, StreamEntryID.zero)
         for index in stride(from: 3, to: request.count, by: 2) {
             switch request.keyword(index) {
             case "entriesadded" where index + 1 < request.count:

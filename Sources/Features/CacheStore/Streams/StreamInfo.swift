@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 // `XINFO`, which may throw after it has begun its reply.
 extension KeySlot {
@@ -127,7 +127,7 @@ extension RESPWriter {
         if let number { integer(Int64(truncatingIfNeeded: number)) } else { null() }
     }
 
-    fileprivate mutating func field(_ name: String, id: StreamID) {
+    fileprivate mutating func field(_ name: String, id: StreamEntryID) {
         text(name)
         self.id(id)
     }

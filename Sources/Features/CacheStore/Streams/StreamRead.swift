@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// An `XREAD` or `XREADGROUP`, which never waits here: a null reply makes the receiving node repeat it.
 ///
@@ -87,7 +87,7 @@ struct StreamRead {
     }
 
     /// The ID after which the key at this position is read; the highest stands for `>`.
-    private func start(ofKey index: Int) throws(CommandError) -> StreamID {
+    private func start(ofKey index: Int) throws(CommandError) -> StreamEntryID {
         let text = request[index + parent.keys.count]
         let stream = try parent.withKey(index) { slot throws(CommandError) in
             slot.noteRead()
@@ -123,7 +123,7 @@ struct StreamRead {
     /// Nil if the stream is left out of the reply.
     private func read(
         _ slot: inout KeySlot,
-        after start: StreamID
+        after start: StreamEntryID
     ) throws(CommandError) -> [StreamValue.Item]? {
         guard let stream = try slot.stream() else { return nil }
         guard let groupIndex, let group = stream.group(request[groupIndex]) else {
@@ -163,7 +163,7 @@ struct StreamRead {
 
     private func entries(
         of stream: StreamValue,
-        after id: StreamID,
+        after id: StreamEntryID,
         cost: Int
     ) throws(CommandError) -> [StreamValue.Item]? {
         let ranks = try affordable(stream.ranks(from: id.next), cost: cost)
@@ -176,7 +176,7 @@ struct StreamRead {
         _ stream: StreamValue,
         _ group: ConsumerGroup,
         by name: ByteSlice,
-        after id: StreamID
+        after id: StreamEntryID
     ) throws(CommandError) -> [StreamValue.Item] {
         let (index, cost) = (group.pending(of: name), Self.cost(ofDeliveryTo: name))
         let ranks = try affordable(index.ranks(from: id.next ?? .max), cost: cost)

@@ -1,9 +1,9 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
-extension StreamID {
-    static let zero = StreamID()
-    static let max = StreamID(.max, .max)
+extension StreamEntryID {
+    static let zero = StreamEntryID()
+    static let max = StreamEntryID(.max, .max)
 
     /// Parses `milliseconds-sequence`, or only the first.
     init?(_ text: ByteSlice, defaultSequence: UInt64 = 0) {
@@ -15,33 +15,36 @@ extension StreamID {
         self.init(time, sequence)
     }
 
-    var next: StreamID? {
-        self == .max ? nil : StreamID(milliseconds + (sequence == .max ? 1 : 0), sequence &+ 1)
+    var next: StreamEntryID? {
+        self == .max ? nil : StreamEntryID(milliseconds + (sequence == .max ? 1 : 0), sequence &+ 1)
     }
 
-    var previous: StreamID? {
-        self == .zero ? nil : StreamID(milliseconds - (sequence == 0 ? 1 : 0), sequence &- 1)
+    var previous: StreamEntryID? {
+        self == .zero ? nil : StreamEntryID(milliseconds - (sequence == 0 ? 1 : 0), sequence &- 1)
     }
 }
 
 extension Request {
-    func streamID(_ index: Int) throws(CommandError) -> StreamID {
-        guard let id = StreamID(self[index]) else { throw .invalidStreamID }
+    func streamID(_ index: Int) throws(CommandError) -> StreamEntryID {
+        guard let id = StreamEntryID(self[index]) else { throw .invalidStreamID }
         return id
     }
 
-    func streamIDs(from first: Int) throws(CommandError) -> [StreamID] {
+    func streamIDs(from first: Int) throws(CommandError) -> [StreamEntryID] {
         try (first..<count).map(streamID)
     }
 
     /// The first or last ID of a range, which may be `-` or `+`, or be excluded by `(`.
-    func streamBound(_ index: Int, isEnd: Bool = false) throws(CommandError) -> StreamID {
+    func streamBound(_ index: Int, isEnd: Bool = false) throws(CommandError) -> StreamEntryID {
         let text = self[index]
         if text == "-" { return .zero }
         if text == "+" { return .max }
         let isExcluded = text.hasPrefix("(")
         guard
-            let id = StreamID(text.dropping(isExcluded ? 1 : 0), defaultSequence: isEnd ? .max : 0)
+            let id = StreamEntryID(
+                text.dropping(isExcluded ? 1 : 0),
+                defaultSequence: isEnd ? .max : 0
+            )
         else { throw .invalidStreamID }
         guard let bound = isExcluded ? (isEnd ? id.previous : id.next) : id else {
             throw CommandError("ERR invalid \(isEnd ? "end" : "start") ID for the interval")
@@ -60,7 +63,7 @@ extension Request {
 struct TrimOptions {
     private enum Bound {
         case length(Int)
-        case id(StreamID)
+        case id(StreamEntryID)
     }
 
     /// What `~` removes at most without `LIMIT`, as in Redis.
@@ -140,15 +143,15 @@ struct TrimOptions {
 enum NewID: Equatable {
     case automatic
     case milliseconds(UInt64)
-    case exact(StreamID)
+    case exact(StreamEntryID)
 
     init(_ text: ByteSlice) throws(CommandError) {
         if text == "*" {
             self = .automatic
-        } else if let id = StreamID(text) {
+        } else if let id = StreamEntryID(text) {
             self = .exact(id)
         } else if text.dropping(max(0, text.count - 2)) == "-*",
-            let id = StreamID(ByteSlice(text.array.dropLast() + [UInt8(ascii: "0")]))
+            let id = StreamEntryID(ByteSlice(text.array.dropLast() + [UInt8(ascii: "0")]))
         {
             self = .milliseconds(id.milliseconds)
         } else {
@@ -156,16 +159,16 @@ enum NewID: Equatable {
         }
     }
 
-    func resolve(after last: StreamID, now: Int64) throws(CommandError) -> StreamID {
+    func resolve(after last: StreamEntryID, now: Int64) throws(CommandError) -> StreamEntryID {
         guard let next = last.next else {
             throw CommandError(
                 "ERR The stream has exhausted the last possible ID, unable to add more items"
             )
         }
         switch self {
-        case .automatic: return max(next, StreamID(UInt64(clamping: now)))
+        case .automatic: return max(next, StreamEntryID(UInt64(clamping: now)))
         case .milliseconds(let time) where time >= next.milliseconds:
-            return max(next, StreamID(time))
+            return max(next, StreamEntryID(time))
         case .exact(let id) where id >= next: return id
         default:
             throw CommandError(
@@ -176,9 +179,9 @@ enum NewID: Equatable {
 }
 
 extension RESPWriter {
-    mutating func id(_ id: StreamID) { text(id.text) }
+    mutating func id(_ id: StreamEntryID) { text(id.text) }
 
-    mutating func ids(_ ids: [StreamID]) {
+    mutating func ids(_ ids: [StreamEntryID]) {
         array(ids.count)
         for each in ids { id(each) }
     }

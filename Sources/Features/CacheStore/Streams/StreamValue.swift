@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// A stream while a command works on it; `save` must follow its changes.
 ///
@@ -12,7 +12,7 @@ internal import MartletRESPWire
 ///     01 and 02: see `ConsumerGroup`
 ///     03 · number of a destroyed group → nothing
 final class StreamValue {
-    typealias Item = (id: StreamID, fields: ByteSlice?)
+    typealias Item = (id: StreamEntryID, fields: ByteSlice?)
 
     /// A command deletes this many rows itself, and leaves any more to the sweep.
     private static let removedAtOnceMax = 1_024
@@ -24,11 +24,11 @@ final class StreamValue {
 
     private(set) var length: Int
     var entriesAdded: UInt64
-    var lastID: StreamID
-    var maxDeletedID: StreamID
+    var lastID: StreamEntryID
+    var maxDeletedID: StreamEntryID
 
     /// The entries up to this one are trimmed but may still have rows; zero if there are none.
-    private var trimmedID: StreamID
+    private var trimmedID: StreamEntryID
 
     /// `~` trims whole blocks of this many entries, as many as Redis keeps in one node.
     private var blockLength: Int
@@ -78,12 +78,15 @@ final class StreamValue {
     }
 
     /// Zero if the stream is empty.
-    var firstID: StreamID { index.ids(at: ranks().prefix(1)).first ?? .zero }
+    var firstID: StreamEntryID { index.ids(at: ranks().prefix(1)).first ?? .zero }
 
     /// Zero if the stream is empty.
-    var topID: StreamID { index.ids(at: ranks().suffix(1)).first ?? .zero }
+    var topID: StreamEntryID { index.ids(at: ranks().suffix(1)).first ?? .zero }
 
-    func ranks(from lower: StreamID? = .zero, through upper: StreamID = .max) -> Range<Int> {
+    func ranks(
+        from lower: StreamEntryID? = .zero,
+        through upper: StreamEntryID = .max
+    ) -> Range<Int> {
         guard let lower, lower <= lastID, length > 0, let first = trimmedID.next else {
             return 0..<0
         }
@@ -94,12 +97,14 @@ final class StreamValue {
         rows.rows(at: ranks, bytesMax: bytesMax).map { (IDIndex.id(in: $0.key), $0.value) }
     }
 
-    func contains(_ id: StreamID) -> Bool { id > trimmedID && rows.contains(index.key(of: id)) }
+    func contains(_ id: StreamEntryID) -> Bool {
+        id > trimmedID && rows.contains(index.key(of: id))
+    }
 
-    subscript(id: StreamID) -> ByteSlice? { id > trimmedID ? rows[index.key(of: id)] : nil }
+    subscript(id: StreamEntryID) -> ByteSlice? { id > trimmedID ? rows[index.key(of: id)] : nil }
 
     /// The ID is above `lastID`.
-    func append(_ id: StreamID, fields: some Collection<ByteSlice>) {
+    func append(_ id: StreamEntryID, fields: some Collection<ByteSlice>) {
         var writer = ByteWriter(capacity: fields.reduce(0) { $0 + $1.count + 4 })
         for field in fields { writer.lengthPrefixed(field) }
         rows[index.key(of: id)] = writer.slice
@@ -113,7 +118,7 @@ final class StreamValue {
         return fields
     }
 
-    func remove(_ id: StreamID) -> Bool {
+    func remove(_ id: StreamEntryID) -> Bool {
         guard contains(id) else { return false }
         rows[index.key(of: id)] = nil
         (length, maxDeletedID) = (length - 1, max(maxDeletedID, id))
@@ -141,7 +146,7 @@ final class StreamValue {
     }
 
     /// The rows that must be reclaimed before `lastID` may fall to `id`.
-    func trimmedRowCount(above id: StreamID) -> Int { id < trimmedID ? trimmedRanks.count : 0 }
+    func trimmedRowCount(above id: StreamEntryID) -> Int { id < trimmedID ? trimmedRanks.count : 0 }
 
     var groupRanks: Range<Int> { rows.ranks(withPrefix: ConsumerGroup.key(of: .empty)) }
 
@@ -202,7 +207,7 @@ final class StreamValue {
 // The counters behind the `entries-read` and `lag` of `XINFO GROUPS`, which deletions can make unknown.
 extension StreamValue {
     /// Moves a group past entries that it has not had before.
-    func advance(_ group: ConsumerGroup, past ids: [StreamID]) {
+    func advance(_ group: ConsumerGroup, past ids: [StreamEntryID]) {
         let first = firstID
         for id in ids {
             if let count = exactCount(readBy: group), group.lastDelivered >= first {
@@ -226,7 +231,7 @@ extension StreamValue {
             ? nil : group.entriesRead
     }
 
-    private func countAdded(through id: StreamID, first: StreamID) -> Int64? {
+    private func countAdded(through id: StreamEntryID, first: StreamEntryID) -> Int64? {
         let added = Int64(truncatingIfNeeded: entriesAdded)
         if length == 0, id <= lastID { return added }
         if id != .zero, id < maxDeletedID { return nil }
@@ -243,12 +248,12 @@ struct IDIndex {
     let rows: any OrderedRows
     let prefix: ByteSlice
 
-    static func id(in key: ByteSlice) -> StreamID {
+    static func id(in key: ByteSlice) -> StreamEntryID {
         let start = max(0, key.count - idBytes)
-        return StreamID(key.bigEndian(at: start), key.bigEndian(at: start + idBytes / 2))
+        return StreamEntryID(key.bigEndian(at: start), key.bigEndian(at: start + idBytes / 2))
     }
 
-    func key(of id: StreamID) -> ByteSlice {
+    func key(of id: StreamEntryID) -> ByteSlice {
         ByteSlice {
             $0.slice(prefix)
             $0.bigEndian(id.milliseconds)
@@ -256,22 +261,23 @@ struct IDIndex {
         }
     }
 
-    func ranks(from lower: StreamID = .zero, through upper: StreamID = .max) -> Range<Int> {
+    func ranks(from lower: StreamEntryID = .zero, through upper: StreamEntryID = .max) -> Range<Int>
+    {
         rows.ranks(from: key(of: lower), before: ByteSlice(key(of: upper).array + [0]))
     }
 
-    func ids(at ranks: Range<Int>) -> [StreamID] { rows.keys(at: ranks).map(Self.id) }
+    func ids(at ranks: Range<Int>) -> [StreamEntryID] { rows.keys(at: ranks).map(Self.id) }
 }
 
 extension ByteReader {
     /// Zero at the end, so that an empty header is that of a new stream.
     mutating func number() -> UInt64 { (try? varint()) ?? 0 }
 
-    mutating func id() -> StreamID { StreamID(number(), number()) }
+    mutating func id() -> StreamEntryID { StreamEntryID(number(), number()) }
 }
 
 extension ByteWriter {
-    mutating func id(_ id: StreamID) {
+    mutating func id(_ id: StreamEntryID) {
         varint(id.milliseconds)
         varint(id.sequence)
     }

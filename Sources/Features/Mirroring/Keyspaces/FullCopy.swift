@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Makes the target equal to the source at one revision, by comparing both in key order.
 ///
@@ -25,8 +24,8 @@ enum FullCopy {
         var changes: [KeyChange] = []
         var (bytes, operations) = (0, 0)
         while let change = try await nextChange(&source, &target) {
-            if bytes + change.byteCount > Limits.txnBytesWanted
-                || operations + 2 > Limits.operationsPerTxn
+            if bytes + change.byteCount > MirrorLimits.txnBytesWanted
+                || operations + 2 > MirrorLimits.operationsPerTxn
             {
                 try await writer.writeInParts(changes[...], checkpoint)
                 (changes, bytes, operations) = ([], 0, 0)

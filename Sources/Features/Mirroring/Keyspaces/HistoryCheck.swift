@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Decides from all keys whether a source continues the history that a copy has.
 ///

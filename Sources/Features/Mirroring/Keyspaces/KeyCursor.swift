@@ -1,7 +1,6 @@
 internal import FoundationEssentials
-internal import MartletBytes
 internal import MartletClientCore
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Reads keys in order, a page at a time and one page ahead.
 struct KeyCursor {
@@ -124,16 +123,16 @@ private struct KeyPage: Sendable {
             bytes += pair.key.count + pair.value.count
             guard pair.modRevision > probed else { continue }
             lastPut = max(lastPut, pair.modRevision)
-            if pair.key.count <= Limits.probeKeyBytesMax {
+            if pair.key.count <= MirrorLimits.probeKeyBytesMax {
                 (probe, probed) = (pair, pair.modRevision)
             }
         }
         guard response.more else { return }
-        let fitting = min(4 * Int(request.limit), keys.count * Limits.pageBytesWanted / bytes)
+        let fitting = min(4 * Int(request.limit), keys.count * MirrorLimits.pageBytesWanted / bytes)
         next = request
         next?.key = last.isMirrorKey ? MirrorKeys.end : last.successor
         next?.limit = Int64(
-            min(max(fitting, Limits.pageKeys.lowerBound), Limits.pageKeys.upperBound)
+            min(max(fitting, MirrorLimits.pageKeys.lowerBound), MirrorLimits.pageKeys.upperBound)
         )
     }
 }

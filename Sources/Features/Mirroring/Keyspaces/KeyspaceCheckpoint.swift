@@ -1,6 +1,5 @@
 internal import FoundationEssentials
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The keys in which a mirror keeps its state in a target keyspace.
 enum MirrorKeys {

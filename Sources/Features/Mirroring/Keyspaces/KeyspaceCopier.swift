@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Copies one keyspace until it is promoted.
 struct KeyspaceCopier: Sendable {
@@ -375,7 +374,7 @@ struct KeyspaceCopier: Sendable {
             }
             guard feed.latest == writer.target.checkpoint.revision else { continue }
             try await writer.target.record(problem: nil)
-            if writtenAt.duration(to: .now) >= Limits.confirmationInterval {
+            if writtenAt.duration(to: .now) >= MirrorLimits.confirmationInterval {
                 try await writer.target.confirm()
                 writtenAt = .now
             }
@@ -417,7 +416,8 @@ struct KeyspaceCopier: Sendable {
                 try await LeaseCopier(source: source).reconcile(initial.client)
                 leasesDueAt = .now + settings.refreshInterval
             }
-            if ContinuousClock.now - checkedAt > settings.refreshInterval * Limits.refreshesPerCheck
+            if ContinuousClock.now - checkedAt > settings.refreshInterval
+                * MirrorLimits.refreshesPerCheck
             {
                 try await recheck(described)
                 checkedAt = .now

@@ -1,8 +1,7 @@
 internal import FoundationEssentials
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A keyspace of a Martlet cluster, or the only one of an etcd cluster.
 struct KeyspaceDescription: Sendable {

@@ -1,6 +1,6 @@
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Reports on the keyspaces of a target.
 struct KeyspaceInspector {
@@ -24,7 +24,7 @@ struct KeyspaceInspector {
         isEtcd = all.values.contains { $0.summary == nil }
         let names = all.keys
             .filter { name in rules.isEmpty || rules.contains { $0.selects(target: name) } }
-        let found = try await names.concurrentMap(limit: Limits.concurrentCallsMax) {
+        let found = try await names.concurrentMap(limit: MirrorLimits.concurrentCallsMax) {
             name -> Found in
             do {
                 return try await target.withEtcd(keyspace: name) { client -> Found in

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Writes to a keyspace's copy.
 ///
@@ -150,8 +149,9 @@ struct KeyspaceTarget {
         next.targetRevision = revision + 1
         // Nested lists hold far more operations than the limit of one list.
         let lists =
-            operations.count < Limits.operationsPerList
-            ? operations : operations.chunks(of: Limits.operationsPerList).map { RequestOp.txn($0) }
+            operations.count < MirrorLimits.operationsPerList
+            ? operations
+            : operations.chunks(of: MirrorLimits.operationsPerList).map { RequestOp.txn($0) }
         try await transact([.put(MirrorKeys.checkpoint, try next.encoded)] + lists, if: condition)
         checkpoint = next
         if next.phase != .promoting { try checkUntouched() }
@@ -196,7 +196,7 @@ struct KeyspaceTarget {
         let id = Self.confirmationLease
         let renewed: LeaseKeepAliveResponse? = try? await client.call(LeaseKeepAliveRequest(id: id))
         if let renewed, renewed.ttl > 0 { return }
-        let grant = LeaseGrantRequest(ttl: Limits.statusMillisecondsMax / 1_000, id: id)
+        let grant = LeaseGrantRequest(ttl: MirrorLimits.statusMillisecondsMax / 1_000, id: id)
         let _: LeaseGrantResponse? = try? await client.call(grant)
     }
 
@@ -261,13 +261,13 @@ struct KeyspaceTarget {
 
     /// Handles the next markers, and returns false if there were none.
     private mutating func attachLeases() async throws -> Bool {
-        let limit = Int64(Limits.operationsPerList - 2)
+        let limit = Int64(MirrorLimits.operationsPerList - 2)
         var markers = try await client.range(
             RangeRequest(key: LeaseMarker.start, rangeEnd: LeaseMarker.end, limit: limit)
         ).kvs
         // The transaction has each key up to three times.
         while markers.count > 1,
-            3 * markers.reduce(0, { $0 + $1.key.count }) > Limits.txnBytesWanted
+            3 * markers.reduce(0, { $0 + $1.key.count }) > MirrorLimits.txnBytesWanted
         {
             markers.removeLast()
         }
@@ -289,7 +289,7 @@ struct KeyspaceTarget {
             leases[marker.id] = marker.seconds
         }
         _ = try await leases.map { LeaseGrantRequest(ttl: $1, id: $0) }.concurrentMap(
-            limit: Limits.concurrentCallsMax
+            limit: MirrorLimits.concurrentCallsMax
         ) {
             [client] request in
             do {

@@ -1,8 +1,7 @@
 internal import FoundationEssentials
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// One key's new state.
 struct KeyChange: Sendable, Equatable {
@@ -76,7 +75,7 @@ struct KeyspaceWriter {
         next.revision = last.number
         (next.sourceRevision, next.time) = (max(sourceRevision, last.number), wallTime())
         if let put = last.changes.first(where: {
-            $0.value != nil && $0.key.count <= Limits.probeKeyBytesMax
+            $0.value != nil && $0.key.count <= MirrorLimits.probeKeyBytesMax
         }) {
             next.probe = KeyspaceCheckpoint.Probe(key: Data(put.key.array), revision: last.number)
         }
@@ -119,7 +118,8 @@ struct KeyspaceWriter {
     ) async throws {
         guard !changes.isEmpty else { return }
         let isSmall =
-            changes.count == 1 || changes.reduce(0) { $0 + $1.byteCount } <= Limits.txnBytesWanted
+            changes.count == 1
+            || changes.reduce(0) { $0 + $1.byteCount } <= MirrorLimits.txnBytesWanted
         if isSmall, try await writeIfItFits(changes, checkpoint) { return }
         guard changes.count > 1 else { throw MirrorError.valueTooLarge }
         try await writeInParts(changes.prefix(changes.count / 2), checkpoint)
@@ -155,7 +155,7 @@ struct KeyspaceWriter {
         _ changes: ArraySlice<KeyChange>,
         _ checkpoint: KeyspaceCheckpoint
     ) async throws -> Bool {
-        guard changes.reduce(0, { $0 + $1.operationCount }) <= Limits.operationsPerTxn else {
+        guard changes.reduce(0, { $0 + $1.operationCount }) <= MirrorLimits.operationsPerTxn else {
             return false
         }
         try await learnLeases(of: changes)
@@ -202,7 +202,7 @@ struct KeyspaceWriter {
     }
 
     private mutating func learnLeases(of changes: ArraySlice<KeyChange>) async throws {
-        if leaseSeconds.count > Limits.cachedLeasesMax { leaseSeconds = [:] }
+        if leaseSeconds.count > MirrorLimits.cachedLeasesMax { leaseSeconds = [:] }
         let unknown = Set(changes.map(\.lease)).filter { leaseSeconds[$0] == nil }
         for lease in try await LeaseCopier(source: source).leases(unknown) {
             leaseSeconds[lease.id] = lease.ttl

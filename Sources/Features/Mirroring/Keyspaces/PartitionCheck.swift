@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A run of one leader's writes to a partition of the store (docs/design/durable.md).
 struct PartitionEpoch: Equatable {

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import Synchronization
 
 /// Watches a source keyspace, and buffers its revisions while earlier ones are written.
@@ -64,7 +63,7 @@ final class RevisionFeed: Sendable {
             case .compacted: throw Compacted()
             case .events(let events): receive(events)
             }
-            while state.withLock({ $0.byteCount }) > Limits.watchedBytesMax {
+            while state.withLock({ $0.byteCount }) > MirrorLimits.watchedBytesMax {
                 try await Task.sleep(for: .milliseconds(20))
             }
         }
@@ -79,8 +78,8 @@ final class RevisionFeed: Sendable {
                 let size = revision.byteCount
                 guard
                     count == 0
-                        || bytes + size <= Limits.txnBytesWanted
-                            && operations <= Limits.operationsPerTxn
+                        || bytes + size <= MirrorLimits.txnBytesWanted
+                            && operations <= MirrorLimits.operationsPerTxn
                 else { break }
                 count += 1
                 bytes += size

@@ -1,10 +1,8 @@
 internal import MartletBackup
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletJSON
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Where the store keeps the keys of a prefix.
 struct StoreRule: Decodable {

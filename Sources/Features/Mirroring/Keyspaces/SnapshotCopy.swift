@@ -1,11 +1,9 @@
 internal import MartletBackup
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEnvironment
-internal import MartletEtcdSnapshot
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
-internal import MartletKeyspaceWire
+internal import MartletFormats
+internal import MartletModel
 internal import MartletSystemEnvironment
 
 /// Replaces a copy that keeps revisions with a snapshot of its source, which becomes visible at once.

@@ -1,9 +1,8 @@
 internal import MartletBackup
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Copies the store's rules together with their durable partitions, in passes.
 ///
@@ -37,7 +36,7 @@ struct StoreCopier: Sendable {
         let interval: Duration = rules.settings.refreshInterval
         while true {
             let start: ContinuousClock.Instant = .now
-            if start - checkedAt > interval * Limits.refreshesPerCheck {
+            if start - checkedAt > interval * MirrorLimits.refreshesPerCheck {
                 try await rules.recheck(described)
                 (copied, checkedAt) = (try await keepingPlaced(copied), .now)
             }
@@ -75,7 +74,7 @@ struct StoreCopier: Sendable {
             try await writer.target.write([], checkpoint)
         }
         let shown: [(String, Int64)] = try await Array(staged).concurrentMap(
-            limit: Limits.concurrentCallsMax
+            limit: MirrorLimits.concurrentCallsMax
         ) {
             [client = writer.target.client] (name, request) -> (String, Int64) in
             let revision: Int64 = try await client.call(request, keyspace: name).revision
@@ -158,7 +157,9 @@ struct StoreCopier: Sendable {
             .flatMap(\.partitions).map(\.keyspaceName)
         let listed: [String] = try await source.partitions(at: rules.ports.source)
         let names: [String] = Set(named + listed).sorted()
-        let revisions: [Int64] = try await names.concurrentMap(limit: Limits.concurrentCallsMax) {
+        let revisions: [Int64] = try await names.concurrentMap(
+            limit: MirrorLimits.concurrentCallsMax
+        ) {
             name in
             do {
                 let request = RangeRequest(key: .zeroKey, countOnly: true)
@@ -182,7 +183,7 @@ struct StoreCopier: Sendable {
         try await withThrowingTaskGroup(of: Staged.self) { tasks in
             tasks.addTask {
                 let requests: [ImportKeyspaceRequest?] = try await names.concurrentMap(
-                    limit: Limits.concurrentSnapshotsMax
+                    limit: MirrorLimits.concurrentSnapshotsMax
                 ) { try await stage($0, isVerified: verified.contains($0)) }
                 return Dictionary(uniqueKeysWithValues: zip(names, requests)).compactMapValues(
                     \.self

@@ -1,9 +1,9 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
+internal import MartletHost
 internal import MartletKafkaWire
+internal import MartletModel
 public import MartletResources
-internal import MartletUserInput
 
 /// Adds a Kafka cluster's ACLs to the target's tenant, without granting more than the source does.
 public struct ACLImport: Sendable {

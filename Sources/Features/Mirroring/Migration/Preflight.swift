@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// What would behave differently after a move from the source to the target; reading it changes nothing.
 public struct Preflight: Sendable {

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
-internal import MartletRecords
+internal import MartletModel
 
 /// Compares a topic with the copy that a mirror would make; the target judges it in dry runs.
 struct TopicPreflight {

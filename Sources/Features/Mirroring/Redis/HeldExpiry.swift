@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// Keeps the keys and fields of a Redis server's copy from expiring until the promotion.
 ///
@@ -49,7 +49,8 @@ enum HeldExpiry {
         case "pexpireat", "pexpire", "psetex", "hpexpireat": break
         case "expireat", "expire", "setex": inSeconds = true
         case "restore" where command.count > 3:
-            guard var contents = try KeyContents(dump: command[3], limits: Limits.rdbValue) else {
+            guard var contents = try KeyContents(dump: command[3], limits: MirrorLimits.rdbValue)
+            else {
                 break
             }
             contents.adjustExpiries(hold)

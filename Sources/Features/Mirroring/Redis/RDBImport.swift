@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 public import MartletResources
 
 /// The import of an RDB file: it is checked and compared with the target before anything is written.

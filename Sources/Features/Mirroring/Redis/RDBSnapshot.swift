@@ -1,5 +1,5 @@
-public import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+public import MartletModel
 
 /// An RDB file that has been read to its end, and has only keys that Martlet can hold.
 public struct RDBSnapshot {
@@ -42,9 +42,10 @@ public struct RDBSnapshot {
     ) async throws -> RDBReader {
         var (offset, number) = (0, 0)
         var failure: (any Error)?
-        var reader = RDBReader(limits: Limits.rdbValue, pieceSize: Limits.rdbPiece) { [source] in
+        var reader = RDBReader(limits: MirrorLimits.rdbValue, pieceSize: MirrorLimits.rdbPiece) {
+            [source] in
             do {
-                let chunk: ByteSlice = try source(offset, Limits.redisBatchBytes)
+                let chunk: ByteSlice = try source(offset, MirrorLimits.redisBatchBytes)
                 offset += chunk.count
                 return chunk
             } catch {
@@ -78,8 +79,8 @@ extension RDBReader.Piece {
                 elements: consumers.reduce(size.elements) { $0 + $1.pending.count }
             )
         }
-        return isFirst && isLast && size.bytes <= Limits.redisBatchBytes
-            && size.elements <= 2 * Limits.rdbPiece.elements
+        return isFirst && isLast && size.bytes <= MirrorLimits.redisBatchBytes
+            && size.elements <= 2 * MirrorLimits.rdbPiece.elements
     }
 
     /// What exceeds the limits of the Redis port.
@@ -93,11 +94,11 @@ extension RDBReader.Piece {
             case .hash(let fields): (fields.map(\.name), fields.map(\.value))
             case .stream(let stream): ([], stream.entries.flatMap(\.fields))
             }
-        if database >= Limits.redisDatabases { return "the database \(database)" }
-        if let name = ([key] + names).first(where: { $0.count > Limits.redisNameBytesMax }) {
+        if database >= MirrorLimits.redisDatabases { return "the database \(database)" }
+        if let name = ([key] + names).first(where: { $0.count > MirrorLimits.redisNameBytesMax }) {
             return "a key, field or member of \(name.count) bytes"
         }
-        return values.first { $0.count > Limits.redisValueBytesMax }.map {
+        return values.first { $0.count > MirrorLimits.redisValueBytesMax }.map {
             "a value of \($0.count) bytes"
         }
     }

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 internal import MartletResources
 
 /// Keeps the writes of a Redis server that needs a login from reaching a target that needs none.

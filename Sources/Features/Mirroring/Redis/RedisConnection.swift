@@ -1,6 +1,6 @@
-internal import MartletBytes
 public import MartletClientCore
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 internal import NIOCore
 
 /// A command's name and arguments.
@@ -150,7 +150,7 @@ final class RedisConnection {
                 unread = unread[reader.position..<unread.count]
                 return reply
             } catch {
-                guard error == .truncated, unread.count < Limits.redisReplyBytesMax else {
+                guard error == .truncated, unread.count < MirrorLimits.redisReplyBytesMax else {
                     throw MirrorError.blocked("a reply of the \(role) is \(error)")
                 }
             }
@@ -223,7 +223,7 @@ private final class Inbox: ChannelDuplexHandler {
     }
 
     func read(context: ChannelHandlerContext) {
-        if bytes.count < Limits.redisBatchBytes { context.read() }
+        if bytes.count < MirrorLimits.redisBatchBytes { context.read() }
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// The copy of a Redis server on the target, whose position is a key among the copied ones.
 ///
@@ -84,7 +84,7 @@ final class RedisCopy {
 
     /// The keys of all databases, without the checkpoint.
     func keyCount() async throws -> Int64 {
-        let commands = (0..<Limits.redisDatabases).flatMap {
+        let commands = (0..<MirrorLimits.redisDatabases).flatMap {
             [["SELECT", ByteSlice(decimal: $0)], ["DBSIZE"]] as [RedisCommand]
         }
         return try await connection.call(commands).compactMap(\.integer).saturatingSum
@@ -102,10 +102,10 @@ final class RedisCopy {
         var incomplete: Checkpoint = checkpoint ?? next
         incomplete.state = .incomplete
         let isScriptable: Bool =
-            batch.byteCount <= 2 * Limits.redisBatchBytes
-            && batch.wordCount <= 4 * Limits.rdbPiece.elements
+            batch.byteCount <= 2 * MirrorLimits.redisBatchBytes
+            && batch.wordCount <= 4 * MirrorLimits.rdbPiece.elements
             && batch.commands.allSatisfy {
-                $0.count <= Limits.scriptArgumentsMax
+                $0.count <= MirrorLimits.scriptArgumentsMax
                     && !["flushall", "flushdb", "script", "eval", "evalsha"].contains($0[0])
             }
         guard !isScriptable else {
@@ -139,7 +139,7 @@ final class RedisCopy {
     }
 
     /// Deletes every key but the checkpoint, which a flush would take too.
-    func clear(_ databases: Range<Int64> = 0..<Limits.redisDatabases) async throws {
+    func clear(_ databases: Range<Int64> = 0..<MirrorLimits.redisDatabases) async throws {
         try await forEachPage(of: databases) { database, keys in
             try await call([["UNLINK"] + keys], in: database)
         }
@@ -158,7 +158,7 @@ final class RedisCopy {
             )
         }
         checkpoint = promoted
-        try await forEachPage(of: 0..<Limits.redisDatabases) { database, keys in
+        try await forEachPage(of: 0..<MirrorLimits.redisDatabases) { database, keys in
             let release: RedisCommand = ["EVAL", HeldExpiry.keyRelease, "1", Self.key] + keys
             var scans: [RedisCommand] = try await connection.call([release])[0].elements.compactMap(
                 \.bytes

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 internal import MartletResources
 internal import MartletSystemEnvironment
 internal import NIOCore
@@ -51,7 +51,7 @@ public final class RedisMirror: Sendable {
                     from: source,
                     to: target,
                     accepting: acceptedRisks,
-                    every: interval * Limits.refreshesPerCheck
+                    every: interval * MirrorLimits.refreshesPerCheck
                 )
                 try await exposure.check(through: 0)
                 let position: RedisCopy.Checkpoint = try await start(from: primary, to: copy)
@@ -238,7 +238,7 @@ public final class RedisMirror: Sendable {
                     try await plan.addOmissions(from: source, to: target, accepting: acceptedRisks)
                 }
                 monitor.observe(isRedisComplete: error == nil && plan.unaccepted.isEmpty)
-                dueAt = .now + interval * (error == nil ? Limits.refreshesPerCheck : 1)
+                dueAt = .now + interval * (error == nil ? MirrorLimits.refreshesPerCheck : 1)
             }
             if let state = try? await RedisSourceState(RedisConnection(source)) {
                 monitor.observe(sourceEnd: state.offset, of: Self.subject)
@@ -253,7 +253,7 @@ private struct ReplicationStream {
     /// After the last batch.
     private(set) var position: RedisCopy.Checkpoint
     private var receivedOffset: Int64
-    private var parser = RequestParser(requestBytesMax: 2 * Limits.redisValueBytesMax)
+    private var parser = RequestParser(requestBytesMax: 2 * MirrorLimits.redisValueBytesMax)
 
     init(at start: RedisCopy.Checkpoint) { (position, receivedOffset) = (start, start.offset) }
 

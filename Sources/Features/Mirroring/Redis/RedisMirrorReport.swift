@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 public import MartletResources
 
 /// What `INFO` says about a source.

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// Writes a snapshot's keys to a Redis port, so that each appears whole or not at all.
 ///
@@ -70,7 +70,7 @@ struct SnapshotLoader {
         }
         // A key that has lost its earlier pieces has no expiry to renew.
         let expiry: RedisCommand = [
-            "PEXPIRE", name, ByteSlice(decimal: Limits.stagingMilliseconds),
+            "PEXPIRE", name, ByteSlice(decimal: MirrorLimits.stagingMilliseconds),
         ]
         for command in commands {
             if batch.isFull { try await flush() }
@@ -130,8 +130,9 @@ struct CommandBatch {
     private(set) var wordCount: Int = 0
 
     var isFull: Bool {
-        commands.count >= Limits.redisBatchCommands || byteCount >= Limits.redisBatchBytes
-            || wordCount >= Limits.rdbPiece.elements
+        commands.count >= MirrorLimits.redisBatchCommands
+            || byteCount >= MirrorLimits.redisBatchBytes
+            || wordCount >= MirrorLimits.rdbPiece.elements
     }
 
     /// `elements` are those within a payload.
@@ -196,9 +197,9 @@ extension StreamContents {
                 "MAXDELETEDID", ByteSlice(maxDeletedID.text),
             ]
         ]
-        let ids: [StreamID] = groups.flatMap { $0.consumers.flatMap { $0.pending.map(\.id) } }
+        let ids: [StreamEntryID] = groups.flatMap { $0.consumers.flatMap { $0.pending.map(\.id) } }
             .sorted()
-        if let bound = ids.dropFirst(Limits.restoredDeliveriesMax).first {
+        if let bound = ids.dropFirst(MirrorLimits.restoredDeliveriesMax).first {
             for (g, group) in groups.enumerated() {
                 for (c, consumer) in group.consumers.enumerated() {
                     head.groups[g].consumers[c].pending.removeAll { $0.id >= bound }

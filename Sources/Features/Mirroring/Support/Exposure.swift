@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKafkaWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletResources
 
 // Finds data that needs a login on the source and none on the target, by trying to read both without one.
@@ -46,7 +45,7 @@ struct TopicExposure {
         guard !settings.acceptsExposure, let source = settings.source.kafka,
             source.anonymousAccess != nil, let target = settings.target.kafka
         else { return }
-        if .now - checkedAt > settings.refreshInterval * Limits.refreshesPerCheck {
+        if .now - checkedAt > settings.refreshInterval * MirrorLimits.refreshesPerCheck {
             (closed, checkedAt) = ([], .now)
         }
         open = try await target.openTopics(among: names.subtracting(closed))

@@ -40,7 +40,7 @@ struct CopyProblem: Equatable {
     let isBlocking: Bool
 
     init(_ error: any Error) {
-        text = String(explain(error).unicodeScalars.prefix(Limits.storedProblemLengthMax))
+        text = String(explain(error).unicodeScalars.prefix(MirrorLimits.storedProblemLengthMax))
         let isInterruption =
             error.isFenced || error is CancellationError || error as? ClientError == .cancelled
             || error as? MirrorError == .promoted

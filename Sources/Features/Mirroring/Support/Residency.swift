@@ -1,6 +1,6 @@
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The regions in which data may be stored.
 struct Residency: Sendable, Equatable {

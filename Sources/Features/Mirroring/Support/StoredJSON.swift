@@ -1,6 +1,5 @@
 internal import FoundationEssentials
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 /// State that a mirror keeps on its target, as JSON with a format version.
 protocol StoredJSON: Codable, Sendable {

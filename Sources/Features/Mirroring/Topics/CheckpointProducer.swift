@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClient
 internal import MartletClientCore
+internal import MartletModel
 
 /// The transactions of one partition's mirror, each of which commits the partition's checkpoint.
 ///
@@ -22,7 +22,7 @@ struct CheckpointProducer {
     ) async throws -> Value {
         let limit = topic["max.message.bytes"].flatMap { Int($0) } ?? .max
         var configuration = ProducerConfiguration(linger: timeout)
-        configuration.batchBytes = max(1, min(Limits.translatedBatchBytes, limit / 2))
+        configuration.batchBytes = max(1, min(MirrorLimits.translatedBatchBytes, limit / 2))
         configuration.deliveryTimeout = timeout
         configuration.extendsTimeoutOnProgress = true
         // Offsets are mapped by whole batches.

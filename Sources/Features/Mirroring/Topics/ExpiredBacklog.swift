@@ -18,12 +18,14 @@ enum ExpiredBacklog {
             CopyPosition(copied: $0)
         }
         let reader = GroupOffsetCopier(source: target, target: target, filter: groups)
-        let offsets = try await reader.groups().concurrentMap(limit: Limits.concurrentCallsMax) {
+        let offsets = try await reader.groups().concurrentMap(
+            limit: MirrorLimits.concurrentCallsMax
+        ) {
             group -> [TopicPartition: Int64] in
             try await reader.compare(group, ends).original.mapValues(\.offset)
         }
         let slowest = Dictionary(offsets.joined().map { ($0.key, $0.value) }) { min($0, $1) }
-        let found = try await topics.concurrentMap(limit: Limits.concurrentCallsMax) {
+        let found = try await topics.concurrentMap(limit: MirrorLimits.concurrentCallsMax) {
             topic -> (String, String)? in
             guard topic.partitions.contains(where: { slowest[$0] != nil }),
                 let retention = ledger.notes(of: topic.name).deferred[setting] ?? topic[setting],

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
+internal import MartletModel
 
 /// The source's group offsets as a report read them, by which a promotion finds later commits.
 struct GroupBaseline: Sendable {
@@ -8,7 +8,7 @@ struct GroupBaseline: Sendable {
 
     /// The groups that have since committed offsets on the source which the target lacks.
     func lateCommits(_ copier: GroupOffsetCopier) async throws -> [MirrorReport.Group] {
-        try await copier.groups().concurrentMap(limit: Limits.concurrentCallsMax) {
+        try await copier.groups().concurrentMap(limit: MirrorLimits.concurrentCallsMax) {
             group -> MirrorReport.Group? in
             let found = try await copier.compare(group, positions)
             var (behind, ahead) = (0, 0)

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 internal import Synchronization
 
 /// Copies the committed offsets of consumer groups, and the start offsets of share groups.
@@ -103,7 +103,7 @@ final class GroupOffsetCopier: Sendable {
         monitor.retain(Set(groups.map(\.name)), of: .group)
         let ids = Set(groups.map(\.id))
         matches.withLock { $0 = $0.filter { ids.contains($0.key) } }
-        _ = try await groups.concurrentMap(limit: Limits.concurrentCallsMax) { [self] group in
+        _ = try await groups.concurrentMap(limit: MirrorLimits.concurrentCallsMax) { [self] group in
             let subject = MirrorMonitor.Subject(.group, group.name)
             do {
                 try await copy(group, positions, trackers)

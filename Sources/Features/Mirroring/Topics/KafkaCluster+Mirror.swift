@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletResilience
 
 /// A group's committed offset in one partition.
@@ -70,7 +70,7 @@ extension KafkaCluster {
         _ offsets: [TopicPartition: GroupOffset],
         _ group: String
     ) async throws {
-        for chunk in Array(offsets).chunks(of: Limits.itemsPerRequestMax) {
+        for chunk in Array(offsets).chunks(of: MirrorLimits.itemsPerRequestMax) {
             let topics = Dictionary(grouping: chunk, by: \.key.topic).map { name, entries in
                 OffsetCommitRequest.Topic(
                     name: ByteSlice(name),

@@ -2,7 +2,6 @@ internal import MartletClientCore
 internal import MartletCompression
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletRecords
 internal import MartletStreams
 
 /// Ends an unverified copy with a gap, so that no offset that the source may have issued gets another record.
@@ -20,13 +19,13 @@ struct OffsetGap: Sendable {
     static func leave(
         after copies: [MirrorReport.Copy],
         on client: KafkaClient
-    ) async throws -> [TopicPartition: OffsetGap] {
+    ) async throws -> [MartletClientCore.TopicPartition: OffsetGap] {
         guard !copies.isEmpty else { return [:] }
         let names = Set(copies.map(\.name))
         let topics = try await TopicDescription.all(on: client, where: names.contains)
-        let partitions: [TopicPartition] = topics.values.flatMap(\.partitions)
+        let partitions: [MartletClientCore.TopicPartition] = topics.values.flatMap(\.partitions)
         let gaps: [OffsetGap?] = try await partitions.concurrentMap(
-            limit: Limits.concurrentCallsMax
+            limit: MirrorLimits.concurrentCallsMax
         ) {
             partition in
             if let failure = topics[partition.topic]?.failure { throw failure }
@@ -42,7 +41,7 @@ struct OffsetGap: Sendable {
     }
 
     private init(
-        in partition: TopicPartition,
+        in partition: MartletClientCore.TopicPartition,
         of source: String,
         on client: KafkaClient
     ) async throws {
@@ -62,7 +61,7 @@ struct OffsetGap: Sendable {
             let read: CommittedBatches? = try? await client.partitions.committedBatches(
                 of: partition,
                 from: position,
-                bytesMax: Int32(Limits.fetchBytes.lowerBound),
+                bytesMax: Int32(MirrorLimits.fetchBytes.lowerBound),
                 codecs: .system
             )
             guard let read, read.nextOffset > position else { break }
@@ -76,14 +75,14 @@ struct OffsetGap: Sendable {
     /// Moves the groups that have read everything across the gaps, which would otherwise count as their lag.
     static func moveGroups(
         _ filter: NameFilter,
-        across gaps: [TopicPartition: OffsetGap],
+        across gaps: [MartletClientCore.TopicPartition: OffsetGap],
         on client: KafkaClient
     ) async throws {
         guard !gaps.isEmpty else { return }
         let reader = GroupOffsetCopier(source: client, target: client, filter: filter)
         let ends: GroupOffsetCopier.Positions = gaps.mapValues { CopyPosition(copied: $0.end) }
         _ = try await reader.groups().filter { !$0.isActive }.concurrentMap(
-            limit: Limits.concurrentCallsMax
+            limit: MirrorLimits.concurrentCallsMax
         ) {
             group in
             var moved: GroupOffsetCopier.Offsets = [:]

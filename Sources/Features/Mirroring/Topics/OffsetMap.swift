@@ -25,7 +25,7 @@ struct OffsetMap: Sendable, Equatable, Codable {
             return
         }
         runs.append(run)
-        guard runs.count > Limits.offsetRunsMax else { return }
+        guard runs.count > MirrorLimits.offsetRunsMax else { return }
         // The run whose loss repeats the fewest records, relative to its age.
         let cost = { [runs] (index: Int) -> Double in
             let repeated = runs[index + 1].target - runs[index - 1].target - runs[index - 1].count
@@ -52,7 +52,7 @@ struct OffsetMap: Sendable, Equatable, Codable {
 
     init(from decoder: any Decoder) throws {
         let rows = try [[Int64]](from: decoder)
-        guard (1...Limits.offsetRunsMax).contains(rows.count),
+        guard (1...MirrorLimits.offsetRunsMax).contains(rows.count),
             rows.allSatisfy({ $0.count == 3 && $0.allSatisfy(\.isPosition) })
         else { throw MirrorError.blocked("invalid offset map") }
         runs = rows.map { Run(source: $0[0], target: $0[1], count: $0[2]) }

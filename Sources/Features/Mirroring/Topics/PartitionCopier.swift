@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletStreams
 
 /// Copies one partition until it is stopped, promoted or has diverged.
@@ -12,7 +12,7 @@ struct PartitionCopier: Sendable {
 
         /// The next offset to fetch.
         var position: Int64
-        var fetchBytes = Limits.fetchBytes.lowerBound
+        var fetchBytes = MirrorLimits.fetchBytes.lowerBound
 
         /// When the source was last known to have the copy's history.
         var verifiedAt = ContinuousClock.now
@@ -48,7 +48,7 @@ struct PartitionCopier: Sendable {
             do {
                 if session?.source.epoch != source.epoch || session?.source.leader != source.leader
                 {
-                    session = try await budget.reserving(Limits.openingBytes) {
+                    session = try await budget.reserving(MirrorLimits.openingBytes) {
                         try await open(source, producer)
                     }
                 }
@@ -151,7 +151,7 @@ struct PartitionCopier: Sendable {
             isBehind = try await budget.reserving(2 * session.fetchBytes) {
                 try await takeTurn(&session)
             }
-            let (bytes, range) = (session.fetchBytes, Limits.fetchBytes)
+            let (bytes, range) = (session.fetchBytes, MirrorLimits.fetchBytes)
             session.fetchBytes =
                 isBehind ? min(4 * bytes, range.upperBound) : max(bytes / 2, range.lowerBound)
         }
@@ -162,14 +162,16 @@ struct PartitionCopier: Sendable {
     /// Overlaps each write with the next fetch, and returns whether the source has more.
     private func takeTurn(_ session: inout Session) async throws -> Bool {
         // A source whose disks were rolled back can return with the same leader epoch.
-        if ContinuousClock.now - session.verifiedAt > Limits.unverifiedPauseMax,
-            session.fetchBytes < Limits.fetchBytes.upperBound
+        if ContinuousClock.now - session.verifiedAt > MirrorLimits.unverifiedPauseMax,
+            session.fetchBytes < MirrorLimits.fetchBytes.upperBound
         {
             try await verify(session)
         }
         defer { session.verifiedAt = .now }
         var isBehind = true
-        let count = session.fetchBytes == Limits.fetchBytes.upperBound ? Limits.fetchesPerTurn : 1
+        let count =
+            session.fetchBytes == MirrorLimits.fetchBytes.upperBound
+            ? MirrorLimits.fetchesPerTurn : 1
         for _ in 0..<count where isBehind && !tracker.state.isStopped {
             let fetched = try await fetch(&session)
             publish(try await session.sink.flush())

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletCompression
 internal import MartletKafkaWire
@@ -46,12 +45,12 @@ extension RecordBatch {
 /// Writes batches at their original offsets into a read-only Martlet topic.
 struct ImportSink: PartitionSink {
     private let target: any KafkaCluster
-    private let partition: TopicPartition
+    private let partition: MartletClientCore.TopicPartition
     private let importer: PartitionImporter
 
     init(
         _ target: any KafkaCluster,
-        _ partition: TopicPartition,
+        _ partition: MartletClientCore.TopicPartition,
         source: String,
         logStart: Int64
     ) async throws {
@@ -85,11 +84,11 @@ struct ImportSink: PartitionSink {
 /// Reads a partition that has its source's offsets.
 struct ImportedLog {
     let target: any KafkaCluster
-    let partition: TopicPartition
+    let partition: MartletClientCore.TopicPartition
 
     func lastRecord(before copied: Int64) async throws -> RecordFingerprint? {
         var end = copied
-        for _ in 0..<Limits.trailingGapsSearchedMax where end > 0 {
+        for _ in 0..<MirrorLimits.trailingGapsSearchedMax where end > 0 {
             let last: CommittedBatches
             do {
                 last = try await target.partitions.committedBatches(

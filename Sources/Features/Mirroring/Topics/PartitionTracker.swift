@@ -80,7 +80,7 @@ final class PartitionTracker: Sendable {
             state.source = source
             let now = wallTime()
             if state.isCompacted, state.observedAt > 0,
-                now - state.observedAt > Limits.lapseMillisecondsMin,
+                now - state.observedAt > MirrorLimits.lapseMillisecondsMin,
                 let kept = state.original["delete.retention.ms"].flatMap({ Int64($0) }),
                 now - state.observedAt > kept
             {

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// Takes the retention of copies over from the target, where the mirror may delete records.
 struct RetentionClaims {

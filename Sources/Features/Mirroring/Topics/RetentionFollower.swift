@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// Deletes the records of copies that are both past their retention and gone from the source.
 ///
@@ -24,7 +24,7 @@ struct RetentionFollower: Sendable {
             of: .start,
             in: try await target.metadata(of: names).topics
         )
-        let failures = try await tracked.concurrentMap(limit: Limits.concurrentCallsMax) {
+        let failures = try await tracked.concurrentMap(limit: MirrorLimits.concurrentCallsMax) {
             tracker -> String? in
             guard let sourceStart = sourceStarts[tracker.partition],
                 let start = starts[tracker.partition]

@@ -21,7 +21,7 @@ struct ShareGroupCopier {
         let offsets = startOffsets.map {
             CommittedOffset(topic: $0.key.topic, partition: $0.key.index, offset: $0.value)
         }
-        for chunk in offsets.chunks(of: Limits.itemsPerRequestMax) {
+        for chunk in offsets.chunks(of: MirrorLimits.itemsPerRequestMax) {
             try await target.reset(name, to: chunk)
         }
         return problems

@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletCompression
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletStreams
 
 /// Reads one partition of the source under one leader epoch.
@@ -10,7 +10,7 @@ internal import MartletStreams
 /// the two logs again.
 struct SourcePartition {
     let client: any KafkaCluster
-    let partition: TopicPartition
+    let partition: MartletClientCore.TopicPartition
     let topicID: KafkaUUID
     let leader: Int32
     let epoch: Int32
@@ -71,7 +71,7 @@ struct SourcePartition {
             found = try await fetch(
                 from: last.offset,
                 before: position,
-                bytesMax: Limits.fetchBytes.lowerBound
+                bytesMax: MirrorLimits.fetchBytes.lowerBound
             )
         } catch {
             guard error.kafkaCode == .offsetOutOfRange else { throw error }

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// Polls the high watermarks of all source partitions with one request per leader, so that idle ones need no fetches.
 struct SourcePoller: Sendable {

@@ -122,7 +122,7 @@ struct TopicComparison {
     /// A warning, if the last status is too old for a running mirror.
     private func silence(of statuses: [PartitionStatus]) -> String? {
         guard let time = statuses.map(\.time).max(),
-            wallTime() - time > Limits.statusMillisecondsMax
+            wallTime() - time > MirrorLimits.statusMillisecondsMax
         else { return nil }
         return "no mirror has reported on it for \((wallTime() - time) / 1_000) s"
     }

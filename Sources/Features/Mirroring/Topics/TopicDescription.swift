@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// A topic of either cluster, with its settings.
 struct TopicDescription: Sendable {
@@ -94,7 +94,7 @@ struct TopicDescription: Sendable {
             topics[name] = TopicDescription(name: name, identity: identity, metadata: topic)
             topics[name]?.failure = .invalidResponse("DescribeConfigs lacks topic '\(name)'")
         }
-        for names in Array(topics.keys).chunks(of: Limits.itemsPerRequestMax) {
+        for names in Array(topics.keys).chunks(of: MirrorLimits.itemsPerRequestMax) {
             let resources = names.map {
                 DescribeConfigsRequest.Resource(
                     resourceType: 2,

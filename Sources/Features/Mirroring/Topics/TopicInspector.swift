@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// Reads the topics and groups of both clusters for a report.
 struct TopicInspector {
@@ -89,7 +89,7 @@ struct TopicInspector {
         }
         let copier = GroupOffsetCopier(source: client, target: target, filter: settings.groups)
         let listed = try await copier.groups()
-        let groups = try await listed.concurrentMap(limit: Limits.concurrentCallsMax) {
+        let groups = try await listed.concurrentMap(limit: MirrorLimits.concurrentCallsMax) {
             [target] group -> (MirrorReport.Group, GroupOffsetCopier.Offsets) in
             let found = try await copier.compare(group, positions)
             let hasSettings = group.isShareGroup && !found.original.isEmpty
@@ -128,7 +128,7 @@ struct TopicInspector {
         let partitions = topics.flatMap { topic in
             topic.partitions.map { (partition: $0, topic: topic) }
         }
-        let found = try await partitions.concurrentMap(limit: Limits.concurrentCallsMax) {
+        let found = try await partitions.concurrentMap(limit: MirrorLimits.concurrentCallsMax) {
             one -> (String, MirrorError)? in
             guard let position = positions[one.partition], position.copied > 0 else { return nil }
             do {
@@ -152,7 +152,7 @@ struct TopicInspector {
         on client: any KafkaCluster
     ) async throws -> [String] {
         let consumed = Set(groups.flatMap { $0.1.keys.map(\.topic) }).sorted()
-        return try await consumed.concurrentMap(limit: Limits.concurrentCallsMax) {
+        return try await consumed.concurrentMap(limit: MirrorLimits.concurrentCallsMax) {
             topic -> [String] in
             guard let time = source.topics[topic]?.expiryTime else { return [] }
             let kept = try await client.partitions.offsets(of: .time(time), in: topic)

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
+internal import MartletModel
 
 /// What reports and promotions need to know about how a mirror copies a topic.
 struct TopicNotes: Codable, Equatable, Sendable {

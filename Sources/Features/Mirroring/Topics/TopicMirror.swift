@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// Mirrors the selected topics: it starts and stops their copiers, and runs the periodic work.
 struct TopicMirror: Sendable {
@@ -10,7 +10,7 @@ struct TopicMirror: Sendable {
         let anonymousSource: KafkaClient
         let target: KafkaClient
         let trackers = PartitionTrackers()
-        let budget = MemoryBudget(bytes: Limits.recordBytesMax)
+        let budget = MemoryBudget(bytes: MirrorLimits.recordBytesMax)
         var reconciler: TopicReconciler
         var tenant: TenantRegions
         var exposure: TopicExposure

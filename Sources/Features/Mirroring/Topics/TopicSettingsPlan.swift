@@ -1,6 +1,6 @@
 internal import MartletClientCore
 internal import MartletKafkaWire
-internal import MartletRecords
+internal import MartletModel
 
 /// Decides which settings a topic's copy gets, and whether it has them.
 struct TopicSettingsPlan {

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletClient
 internal import MartletClientCore
 internal import MartletCompression

@@ -1,7 +1,6 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletController
 internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// Finds the planned changes that the cluster would reject because of the caller's admin role.

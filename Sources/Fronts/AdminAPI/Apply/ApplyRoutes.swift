@@ -1,8 +1,8 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletCryptography
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// Declarative management, which `martlet apply` and `martlet diff` use.

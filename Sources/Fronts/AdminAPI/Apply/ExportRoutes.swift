@@ -1,14 +1,11 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletKeyspaceModel
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletResources
-internal import MartletSessions
 
 /// The current state as a manifest, read in the same way as `apply` reads it.
 enum ExportRoutes {

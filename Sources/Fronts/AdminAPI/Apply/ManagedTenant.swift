@@ -1,13 +1,9 @@
-internal import MartletAPIKit
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletCryptography
-internal import MartletJSON
 internal import MartletKafkaWire
-internal import MartletKeyspaceModel
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// Reads and changes one tenant's resources as a caller, which is in that tenant or is a cluster admin.

@@ -1,10 +1,7 @@
-internal import MartletAPIKit
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletCryptography
-internal import MartletKeyspaceModel
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 // Translations of the API's resources into operations, for the routes and for `apply`.

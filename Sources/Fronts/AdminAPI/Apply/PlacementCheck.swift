@@ -1,7 +1,6 @@
-internal import MartletAPIKit
-internal import MartletAdministration
 internal import MartletController
 internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// Finds the planned keyspaces and tenant regions that the cluster's nodes cannot hold.

@@ -1,5 +1,5 @@
-internal import MartletAPIKit
-internal import MartletJSON
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// Derives the JSON Schemas of `Decodable` types, by recording what they ask a decoder for.

@@ -1,9 +1,9 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-public import MartletJSON
+internal import MartletFormats
+public import MartletModel
+internal import MartletOperations
 internal import MartletResources
-internal import MartletYAML
 internal import Synchronization
 
 /// The API's description, which is served as JSON: `openapi.yaml`, completed with what the routes declare.

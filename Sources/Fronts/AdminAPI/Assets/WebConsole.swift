@@ -1,9 +1,8 @@
-internal import MartletAPIKit
-internal import MartletBytes
-internal import MartletCryptography
-public import MartletHTTPFront
 internal import HTTPTypes
 public import Hummingbird
+internal import MartletCryptography
+internal import MartletModel
+public import MartletOperations
 internal import NIOCore
 
 /// Serves the console's files, which contain no data: `index.html` at `/`, and the others under `/console`.

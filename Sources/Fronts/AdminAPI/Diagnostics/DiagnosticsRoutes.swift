@@ -1,12 +1,11 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletDiagnosticReports
-internal import MartletDoctor
-internal import MartletNodeClient
+internal import MartletFormats
+internal import MartletModel
+internal import MartletMonitoring
+internal import MartletOperations
 internal import MartletResources
 
 /// What `martlet doctor`, `top` and `debug bundle` show; the etcd front decides who may see it.

@@ -1,8 +1,7 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// A key in a response.

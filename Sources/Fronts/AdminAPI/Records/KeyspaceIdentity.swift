@@ -1,7 +1,6 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletController
 internal import MartletModel
+internal import MartletOperations
 
 /// A page that a cursor of one keyspace continues.
 protocol KeyspacePage: Codable, SendableMetatype {

@@ -1,8 +1,7 @@
 internal import FoundationEssentials
-internal import MartletAPIKit
-internal import MartletAdministration
 internal import MartletClientCore
 internal import MartletController
+internal import MartletOperations
 internal import MartletStreams
 
 /// The text with which an HTTP client repeats a write through any node: `ID.PARTITIONS.ISSUED_MS`.
@@ -23,7 +22,7 @@ enum ProducerToken {
             (1...Int64(Int32.max)).contains(parts[1])
         else { throw APIError(.invalidRequest, "invalid producer") }
         let remembered = min(
-            MartletStreams.Limits.producerIdleMillisecondsMin,
+            StreamLimits.producerIdleMillisecondsMin,
             ClusterSettings(caller.metadata.clusterSettings)[.producerExpiration]
         )
         // The last third is for the request itself, and for differences between the nodes' clocks.

@@ -1,6 +1,6 @@
-internal import MartletAPIKit
-internal import MartletBytes
-internal import MartletSchemaRegistry
+internal import MartletModel
+internal import MartletOperations
+internal import MartletServices
 internal import MartletStreams
 
 /// Searches the records of one page: their bytes, and what the caller's schemas decode them to.

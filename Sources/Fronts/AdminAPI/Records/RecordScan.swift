@@ -1,7 +1,6 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletModel
+internal import MartletOperations
 internal import MartletStreams
 
 /// The result of a check that is too costly to make for every record that is fetched.

@@ -1,10 +1,10 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletCompression
 internal import MartletController
 internal import MartletKafkaWire
-internal import MartletSessions
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletStreams
 
 /// Reads pages of a topic's committed records, without a consumer group.

@@ -1,13 +1,12 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletKafkaWire
-internal import MartletMetering
-internal import MartletNodeClient
-internal import MartletSessions
+internal import MartletModel
+internal import MartletMonitoring
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletStreams
 
 /// The audit log, which is a topic of the tenant `default` and is authorized as one.

@@ -1,15 +1,14 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
 internal import MartletBackup
-internal import MartletBackupService
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletNodeClient
+internal import MartletHost
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletResources
-internal import MartletSessions
-internal import MartletUserInput
+internal import MartletServices
 
 /// Lists backups, starts backups and restores on this node, and shows and cancels the jobs of any node.
 ///

@@ -1,8 +1,7 @@
-internal import MartletAPIKit
 internal import MartletController
-internal import MartletNodeClient
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletResources
-internal import MartletSessions
 
 extension Caller {
     /// The prefixes of the tenants that the caller administers, if one of the texts needs them.

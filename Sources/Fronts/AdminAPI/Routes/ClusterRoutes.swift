@@ -1,15 +1,12 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletAdministration
 internal import MartletClientCore
 internal import MartletController
-internal import MartletDoctor
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletMonitoring
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletResources
-internal import MartletSessions
 
 /// The state of the members and groups, and the moves between them.
 enum ClusterRoutes {

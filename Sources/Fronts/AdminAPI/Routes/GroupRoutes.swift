@@ -1,13 +1,12 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletKafkaWire
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletResources
-internal import MartletSessions
 
 /// Consumer groups, their lag and their offsets.
 enum GroupRoutes {

@@ -1,6 +1,6 @@
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletBytes
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// Reverts a key or a prefix.

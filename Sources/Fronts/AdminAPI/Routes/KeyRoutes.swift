@@ -1,14 +1,10 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletOperations
 internal import MartletResources
 
 /// Reading, changing and watching keys.

@@ -1,11 +1,9 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletAdministration
 internal import MartletClientCore
 internal import MartletController
-internal import MartletKeyspaceModel
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// Listing, creating and dropping keyspaces.

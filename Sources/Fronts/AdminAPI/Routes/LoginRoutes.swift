@@ -1,19 +1,13 @@
 internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletHTTPFront
-internal import MartletKeyspaceModel
+internal import MartletHost
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletResources
-internal import MartletSessions
-internal import MartletSessionsNIO
-internal import MartletUserInput
 internal import NIOSSL
 
 /// Connections, revocations and user groups.

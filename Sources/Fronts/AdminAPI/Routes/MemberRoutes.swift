@@ -1,13 +1,11 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletAdministration
 internal import MartletClientCore
-internal import MartletDiagnosticReports
-internal import MartletDoctor
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
-internal import MartletNodeClient
+internal import MartletFormats
+internal import MartletModel
+internal import MartletMonitoring
+internal import MartletOperations
 internal import MartletResources
 
 /// The members, their changes and the feature level; no route waits for replicas to move.

@@ -1,13 +1,11 @@
 internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletModel
-internal import MartletNodeClient
-internal import MartletSchemaRegistry
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletOperations
+internal import MartletServices
 internal import MartletStreams
 
 /// Browsing, following and producing records.

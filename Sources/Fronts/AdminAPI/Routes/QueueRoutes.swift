@@ -1,10 +1,9 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// Share groups, their lag, start offsets and settings.

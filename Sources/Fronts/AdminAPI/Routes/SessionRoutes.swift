@@ -1,14 +1,11 @@
 internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletHTTPFront
-internal import MartletNodeClient
-internal import MartletSessions
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// The console's login, whose cookie is a signed token that every node accepts.
 struct SessionRoutes: Sendable {

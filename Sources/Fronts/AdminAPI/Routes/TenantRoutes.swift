@@ -1,10 +1,8 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletAdministration
 internal import MartletClientCore
-internal import MartletKeyspaceModel
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// Tenants and their quotas.

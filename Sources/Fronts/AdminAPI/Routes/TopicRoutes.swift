@@ -1,12 +1,10 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletKafkaWire
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
 
 /// Topics and their settings.

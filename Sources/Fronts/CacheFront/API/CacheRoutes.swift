@@ -1,17 +1,13 @@
 internal import HTTPTypes
 internal import Hummingbird
-public import MartletAPIKit
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
-internal import MartletKeyspaceModel
+internal import MartletFormats
 internal import MartletModel
-internal import MartletNodeClient
 public import MartletNodeRuntime
-internal import MartletRESPWire
+public import MartletOperations
 internal import MartletResources
-internal import MartletSessions
 
 /// The cache's routes under `/api/v1/cache`, for the CLI and the console.
 public struct CacheRoutes: APIRoutes {

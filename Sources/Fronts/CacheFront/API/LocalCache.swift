@@ -1,15 +1,10 @@
-internal import MartletAPIKit
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
-internal import MartletControlPlane
+internal import MartletFormats
 internal import MartletGroups
 internal import MartletModel
-internal import MartletNodeClient
 internal import MartletNodeRuntime
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletOperations
 
 /// Runs the admin API's commands, which are authorized, limited and audited like any other.
 struct LocalCache: Sendable {

@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletFormats
 internal import MartletModel
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A few commands from the node itself, which a shard executes in order without a connection.
 final class LocalCall: CommandSource {

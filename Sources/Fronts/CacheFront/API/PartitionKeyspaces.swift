@@ -1,17 +1,13 @@
-internal import MartletAPIKit
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletResilience
 internal import MartletResources
-internal import MartletSessions
 
 /// The keyspaces of one durable prefix as of some metadata, and the caller's operations on all of them.
 struct PartitionKeyspaces: Sendable {

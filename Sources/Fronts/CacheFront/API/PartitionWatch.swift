@@ -1,6 +1,6 @@
 internal import MartletCacheStore
 public import MartletController
-internal import MartletSystemKeyspaces
+internal import MartletOperations
 
 /// Finds the partitions that a durable prefix lacks, and those that no prefix uses.
 public struct PartitionWatch: Sendable {

@@ -1,14 +1,12 @@
-internal import MartletAPIKit
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletResources
-internal import MartletSessions
-internal import MartletSystemKeyspaces
 
 /// One change of a prefix's mode or settings, from its checks and its plan to its last step.
 ///

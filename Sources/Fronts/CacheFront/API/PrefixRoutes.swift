@@ -1,11 +1,9 @@
 internal import HTTPTypes
 internal import Hummingbird
-public import MartletAPIKit
-internal import MartletBytes
 internal import MartletController
-internal import MartletNodeClient
+internal import MartletModel
+public import MartletOperations
 public import MartletResources
-internal import MartletSystemKeyspaces
 
 /// Lists, sets, removes and restores a tenant's prefixes.
 struct PrefixRoutes: Sendable {

@@ -1,16 +1,12 @@
 internal import FoundationEssentials
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletOperations
 internal import MartletResilience
 internal import MartletResources
-internal import MartletSystemKeyspaces
 
 /// One tenant's prefix rules, as a caller reads and writes them; it checks no ACLs within the tenant.
 struct StoredRules: Sendable {

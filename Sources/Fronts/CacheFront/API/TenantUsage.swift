@@ -1,10 +1,8 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
-internal import MartletNodeClient
-internal import MartletRESPWire
-internal import MartletSystemKeyspaces
+internal import MartletFormats
+internal import MartletModel
+internal import MartletOperations
 
 /// The keys of one tenant in each of its homes.
 struct TenantUsage {

@@ -1,9 +1,8 @@
-internal import MartletEtcdWire
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletEtcdWire
 internal import MartletModel
 
 /// One keyspace of a tenant as its Redis clients see it: the stored keys under the unflushed writes.

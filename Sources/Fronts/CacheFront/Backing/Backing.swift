@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletCacheStore
 public import MartletController
 internal import MartletEnvironment
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletOperations
 internal import Synchronization
 
 /// A batch that needs a keyspace, or that waits for another's commit.

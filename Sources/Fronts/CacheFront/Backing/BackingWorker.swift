@@ -1,11 +1,10 @@
-internal import MartletRESPWire
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletFormats
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletOperations
 
 /// The one task that uses a tenant's keyspaces: it runs rounds, flushes, and applies the events of watches.
 ///

@@ -1,9 +1,7 @@
-internal import MartletModel
-internal import MartletSystemKeyspaces
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletOperations
 
 extension TenantRules {
     /// Whether the memory partition holds the key itself, and not a copy.

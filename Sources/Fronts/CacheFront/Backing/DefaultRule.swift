@@ -1,14 +1,10 @@
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletNodeClient
-internal import MartletSessions
-internal import MartletSystemKeyspaces
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// What becomes of the keys under no rule, in a tenant that has none for the empty prefix yet.
 ///

@@ -1,12 +1,10 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletNodeClient
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// The calls that a backed prefix makes on its keyspace.
 ///

@@ -1,9 +1,8 @@
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletOperations
 
 /// Tells a prefix's keyspace from one that has replaced it, by a restore or under the same name
 /// (docs/design/membership.md).

@@ -1,9 +1,9 @@
-internal import MartletEtcdWire
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletEtcdWire
+internal import MartletModel
 internal import Synchronization
 
 /// An owner's reads and commits on one keyspace, under its fence; see `KeyspaceCalls`.

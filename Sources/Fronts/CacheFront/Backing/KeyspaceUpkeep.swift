@@ -1,12 +1,10 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletOperations
 
 /// Removes a keyspace's expired keys, and keeps the cache from filling it with values, history or leases.
 actor KeyspaceUpkeep {

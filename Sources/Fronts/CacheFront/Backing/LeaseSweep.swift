@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Revokes the `ExpiryLease`s that no key uses any more (docs/design/cache.md).
 ///

@@ -1,10 +1,8 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
-internal import MartletJSON
-internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletOperations
 internal import MartletResources
-internal import MartletSystemKeyspaces
 
 /// Says where the keys under a prefix are kept, unless the rule of a longer prefix does.
 ///

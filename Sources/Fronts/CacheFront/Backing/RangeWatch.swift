@@ -1,9 +1,7 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// A watch on a backed range, which vouches for the cached copies while it keeps up with the keyspace.

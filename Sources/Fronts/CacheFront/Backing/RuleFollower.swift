@@ -1,10 +1,8 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
-internal import MartletNodeClient
-internal import MartletSystemKeyspaces
+internal import MartletModel
+internal import MartletOperations
 internal import Synchronization
 
 /// Applies one tenant's prefix rules to this node, whenever they change or a refresh is asked for.

@@ -1,5 +1,4 @@
 internal import MartletCacheStore
-internal import MartletControlPlane
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel

@@ -1,12 +1,10 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletNodeClient
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// Lists and counts a tenant's backed keys in their order, whether they are stored or unflushed.
 ///

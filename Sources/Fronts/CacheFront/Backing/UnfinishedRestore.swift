@@ -1,5 +1,4 @@
 internal import MartletController
-internal import MartletJSON
 internal import MartletModel
 
 /// The part of a `RestoreRecord` that tells whose prefixes it may bring back.

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletCacheStore
+internal import MartletModel
 
 /// The writes to one keyspace that have been acknowledged and not flushed; each key's last counts.
 struct WriteBuffer {

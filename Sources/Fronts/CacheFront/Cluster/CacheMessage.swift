@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletSessions
+internal import MartletModel
+internal import MartletNodeRuntime
 
 /// A peer message of the cache.
 ///

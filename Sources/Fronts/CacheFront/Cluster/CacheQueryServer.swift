@@ -1,10 +1,9 @@
-internal import MartletAdministration
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletModel
-internal import MartletSessions
-internal import MartletSystemKeyspaces
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 extension CacheFront {
     /// Answers the query that precedes the deletion of a keyspace or tenant, on the home shard.

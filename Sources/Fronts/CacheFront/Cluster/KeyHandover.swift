@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Moves the volatile keys of tenants from their former owner to the next, on the home shard.
 ///

@@ -2,9 +2,8 @@ internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Runs a node's part in assigning the partitions, on its home shard (docs/design/cache.md).
 ///

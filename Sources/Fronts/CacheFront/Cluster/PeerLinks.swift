@@ -1,12 +1,10 @@
-internal import MartletBytes
 internal import MartletCacheStore
-internal import MartletControlPlane
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
-internal import MartletSystemKeyspaces
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// Carries batches to the owners of their keys and the results back, over the peer connections.
 ///

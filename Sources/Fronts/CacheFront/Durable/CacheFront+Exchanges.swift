@@ -1,5 +1,5 @@
 internal import MartletCacheStore
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 extension CacheFront {
     /// Carries an exchange's batches to its end, even if its client has left.

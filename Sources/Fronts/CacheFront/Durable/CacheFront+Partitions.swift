@@ -2,7 +2,7 @@ internal import MartletCacheStore
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 extension CacheFront {
     /// Has the leader of a durable partition execute a batch; only the shard of its group is sure to know which node that is.

@@ -1,13 +1,11 @@
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTelemetry
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// The partitions of durable prefixes that one shard leads, each with its `PartitionLeader`.
 final class DurableService {

@@ -3,7 +3,7 @@ internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Follows the batches that one shard has sent to the leaders of partitions on other nodes.
 ///

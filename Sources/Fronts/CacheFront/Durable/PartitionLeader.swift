@@ -1,14 +1,11 @@
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTelemetry
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// Runs the jobs of one partition that may write in rounds, one at a time, so that many connections share a commit.
 ///

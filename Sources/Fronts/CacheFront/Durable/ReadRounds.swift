@@ -1,10 +1,10 @@
-internal import MartletAdministration
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// Serves the plain reads of one partition from its committed rows, so that they wait for no write.
 ///

@@ -4,7 +4,7 @@ internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Runs the rounds that one shard cannot run itself.
 ///

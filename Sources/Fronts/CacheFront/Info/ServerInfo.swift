@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletFormats
 internal import MartletGroups
 internal import MartletModel
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import Synchronization
 
 /// `INFO` and `CONFIG`: one tenant's keys in all homes, its traffic on this node, and nothing of other tenants.

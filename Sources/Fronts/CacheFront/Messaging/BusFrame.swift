@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A peer note of the cache; those of the `NodeBus` have a second byte that no `CacheMessage` has.
 ///

@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletFormats
 internal import MartletModel
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Publishes one client's messages, and tells it about its tenant's subscriptions on all nodes.
 struct PubSubCommands {

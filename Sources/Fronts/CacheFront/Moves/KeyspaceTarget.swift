@@ -1,10 +1,9 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletOperations
 
 /// Writes moving strings into the keyspace that is going to back them, and can take them out again.
 ///

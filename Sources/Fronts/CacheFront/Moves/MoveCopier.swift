@@ -1,9 +1,8 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletOperations
 
 /// Copies the keys of one attempt at a move from its sources to its target, where no client sees them yet.
 final class MoveCopier {

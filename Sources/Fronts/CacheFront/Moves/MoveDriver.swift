@@ -1,12 +1,9 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
-internal import MartletKeyspaceModel
-internal import MartletNodeClient
-internal import MartletSystemKeyspaces
+internal import MartletModel
+internal import MartletOperations
 
 /// Takes a tenant's stored move from any phase to its end (docs/design/durable.md).
 ///

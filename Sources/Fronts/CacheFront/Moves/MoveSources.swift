@@ -1,10 +1,9 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletOperations
 
 /// A home that hands over its keys while it serves them, and each again after it has changed.
 protocol MoveSource: AnyObject {

@@ -3,8 +3,8 @@ internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
-internal import MartletSystemKeyspaces
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import Synchronization
 
 /// Starts a `MoveDriver` for each tenant that has a move and whose memory partition belongs to this node.

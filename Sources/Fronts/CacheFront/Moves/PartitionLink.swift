@@ -1,12 +1,11 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletCacheStore
-internal import MartletControlPlane
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletFormats
 internal import MartletGroups
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// The cause for which a move is given up at once; after any other error it begins again.
 struct MoveRefusal: Error {

@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletModel
 
 /// The keys of one prefix on their way to the homes that a change of its rule gives them.
 struct PrefixMove: Sendable, Codable {

@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
-internal import MartletSystemKeyspaces
+internal import MartletModel
+internal import MartletOperations
 
 /// The epochs of the partitions that a move replaces, by which a mirror knows that the move had its copy's writes.
 ///

@@ -1,12 +1,9 @@
 internal import FoundationEssentials
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletJSON
-internal import MartletKeyspaceModel
-internal import MartletSystemKeyspaces
+internal import MartletModel
+internal import MartletOperations
 
 /// The version of a tenant's assignment of keys to homes, and the move that is changing it.
 ///

@@ -1,7 +1,7 @@
 internal import MartletCacheStore
 public import MartletController
 internal import MartletModel
-internal import MartletSystemKeyspaces
+internal import MartletOperations
 internal import Synchronization
 
 /// The partitions that this node leads and that have outgrown a core or a node, for `doctor`.

@@ -1,13 +1,9 @@
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
-internal import MartletKeyspaceModel
+internal import MartletFormats
 internal import MartletModel
-internal import MartletNodeClient
-internal import MartletRESPWire
-internal import MartletSystemKeyspaces
+internal import MartletOperations
 
 // A request's part in a move: it plans it, stores it and waits, and a `MoveDriver` does the work.
 extension StoredRules {

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletCacheStore
+internal import MartletFormats
 internal import MartletModel
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A blocking command on its receiving node, which repeats it until it is served or its time is up.
 final class BlockingCall {

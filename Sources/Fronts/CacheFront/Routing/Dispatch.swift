@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletFormats
 internal import MartletModel
-internal import MartletRESPWire
 
 /// Authorizes a round's next commands, and groups them into one batch for each partition.
 ///

@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletFormats
 internal import MartletModel
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A command on all keys of a tenant, outside a transaction; it visits the durable prefixes, and then the memory.
 struct Listing {

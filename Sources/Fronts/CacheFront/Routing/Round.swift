@@ -1,9 +1,7 @@
-internal import MartletBytes
-internal import MartletCacheScripts
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletFormats
 internal import MartletModel
-internal import MartletRESPWire
 
 /// Consecutive commands of one connection, which their homes execute together, or one transaction.
 ///

@@ -1,11 +1,10 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletFormats
 internal import MartletGroups
 internal import MartletModel
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Sends a round's next commands to whatever executes them, and resumes its session when all have returned.
 struct RoundSender {

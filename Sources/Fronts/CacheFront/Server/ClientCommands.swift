@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletFormats
 internal import MartletModel
-internal import MartletRESPWire
-internal import MartletSessions
-internal import MartletSystemKeyspaces
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// `CLIENT`, whose `LIST`, `KILL` and `UNBLOCK` reach the connections of all nodes.
 ///

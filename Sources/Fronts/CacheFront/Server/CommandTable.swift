@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletCacheStore
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// `COMMAND`, from which cluster clients learn where the keys of a request are.
 enum CommandTable {

@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletFormats
 internal import MartletGroups
 internal import MartletModel
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// `WAIT` and `WAITAOF`, which ask the leaders of the tenant's durable partitions until enough replicas have synced.
 ///

@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletFormats
 internal import MartletGroups
 internal import MartletModel
-internal import MartletRESPWire
-public import MartletSessions
+public import MartletNodeRuntime
 
 /// The port that a client has connected to, and the two ends of its connection.
 public struct CacheListener: Sendable {

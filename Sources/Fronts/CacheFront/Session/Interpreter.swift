@@ -1,12 +1,10 @@
-internal import MartletBytes
-internal import MartletCacheScripts
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
+internal import MartletFormats
 internal import MartletGroups
 internal import MartletModel
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import Synchronization
 
 /// Executes one connection's requests in order, and gathers their replies.

@@ -1,9 +1,9 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
-internal import MartletSessions
+internal import MartletModel
+internal import MartletNodeRuntime
 
 /// Checks the credentials of one `AUTH` or `HELLO`, and passes the outcome to its session.
 ///

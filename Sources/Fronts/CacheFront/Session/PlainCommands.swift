@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// Executes consecutive *plain* commands of a pipeline: valid ones on a volatile string that is served here.
 ///

@@ -1,8 +1,7 @@
-internal import MartletBytes
-internal import MartletCacheScripts
 internal import MartletCacheStore
 internal import MartletController
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// What a transaction's queued `SCRIPT` and `EVAL` commands will change, so that its later commands see that.
 struct QueuedScripts {

@@ -1,5 +1,5 @@
 internal import MartletCacheStore
-internal import MartletRESPWire
+internal import MartletFormats
 
 /// A connection's watched keys, and the commands that it has queued since `MULTI`.
 struct Transaction {

@@ -1,7 +1,7 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// One shard's copy of the tenants and cluster users, with a cache of what they allow each caller.
 final class AccessControl {

@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
-internal import MartletSessions
+internal import MartletModel
+internal import MartletNodeRuntime
 
 // Cluster users and keyspace users share one count per name, so the throttle does not reveal which
 // kind of user a name belongs to.

@@ -1,13 +1,10 @@
-internal import MartletAccess
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Identifies a keyspace's own users by token or certificate, on the shard that owns the keyspace.
 final class Authenticator {

@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Identifies callers by token or certificate where authentication is required, on the session's shard.
 ///

@@ -1,11 +1,9 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Checks the password of a cluster user, and replies with a `ClusterToken`.
 struct ClusterLogin {

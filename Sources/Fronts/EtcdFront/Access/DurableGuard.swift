@@ -1,10 +1,9 @@
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletHTTP2Wire
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Keeps etcd's clients from changing the partitions and the rules of durable cache prefixes (docs/design/durable.md).
 struct DurableGuard {

@@ -1,5 +1,5 @@
 internal import MartletEtcdWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// What a tenant's ACLs allow a cluster identity in one keyspace.
 struct KeyspaceRights: OptionSet, Sendable {

@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 // The rights that the contents of a request need.
 extension KeyspaceRights {

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 // What the contents of a request add to the quotas that its method is subject to.
 extension EtcdMethod {

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The issuer of a token, by its first bytes; none of the prefixes is a hexadecimal number.
 enum TokenKind: Equatable {

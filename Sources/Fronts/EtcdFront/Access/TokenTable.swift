@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The tokens that were used here lately.
 ///

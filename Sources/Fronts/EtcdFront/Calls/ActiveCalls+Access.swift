@@ -1,11 +1,9 @@
-internal import MartletAccess
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 // Describes calls to the pipeline. The keyspace's state machine knows no ACLs, so a cluster identity is
 // authorized here, and its commands then have the server's login.

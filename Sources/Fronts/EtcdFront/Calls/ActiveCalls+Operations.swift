@@ -2,7 +2,7 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 extension ActiveCalls {
     private struct Runner: OperationRunner {

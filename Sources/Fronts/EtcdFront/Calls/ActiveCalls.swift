@@ -1,13 +1,10 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletHTTP2Wire
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// An admitted call, as its handler sees it.
 ///

@@ -2,7 +2,7 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Records the administrative changes and the denials of one shard's calls in the audit queue.
 final class CallAuditor {

@@ -1,12 +1,9 @@
-internal import MartletAccess
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletHTTP2Wire
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Admits the calls that execute on one shard, and passes their events to the right handler.
 final class CallDispatcher {

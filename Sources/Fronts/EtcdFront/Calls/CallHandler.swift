@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletGroups
+internal import MartletModel
 
 /// Serves the methods of one API family on the shard that executes a call.
 ///

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 // The messages between a call's session half and its executing half when they are on different shards.
 // They are plain values that refer to nothing on either side.

@@ -1,6 +1,6 @@
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Ends calls that have passed their deadline, and streams that require a leader and have none.
 final class CallTimers {

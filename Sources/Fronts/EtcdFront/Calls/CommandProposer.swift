@@ -1,10 +1,8 @@
-internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Validates client requests as etcd does before Raft, and proposes them to the call's keyspace.
 ///

@@ -1,8 +1,5 @@
-internal import MartletAccess
-internal import MartletBytes
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Reads the evicted values that a write compares or keeps, before the write is proposed.

@@ -1,7 +1,5 @@
-internal import MartletAccess
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Measures the values that a transaction returns, so that it gets their memory or fails before it runs.

@@ -1,9 +1,6 @@
-internal import MartletAccess
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletHTTP2Wire
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Plans a revert before it is proposed, and rejects one that is too large.

@@ -1,6 +1,6 @@
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 extension KeyspaceHost {
     /// The members with client URLs that select this keyspace, as reported by the node `local`.

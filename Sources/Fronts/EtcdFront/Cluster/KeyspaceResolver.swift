@@ -1,7 +1,7 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Maps keyspace names to groups, with the same result on every shard as on the home shard.
 ///

@@ -1,9 +1,8 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The state of one keyspace, from this node's replica or else from a holder's.
 struct KeyspaceState: Sendable {

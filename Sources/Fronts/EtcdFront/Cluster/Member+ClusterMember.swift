@@ -1,7 +1,6 @@
 internal import MartletController
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 extension Member {
     /// etcd's clients count every member but the learners as a voter, so a standby is listed as a learner.

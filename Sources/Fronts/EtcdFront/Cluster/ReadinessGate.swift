@@ -2,7 +2,7 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Holds calls until the node, and the replica that they need, may answer (`Readiness`).
 ///

@@ -1,9 +1,8 @@
 internal import MartletController
+internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletHTTP2Wire
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Checks on the home shard that a membership change cannot cost the cluster its quorum.
 ///

@@ -1,6 +1,6 @@
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 extension ShardContext {
     /// Whether the control group has no leader, and too few of its voters are connected to elect one.

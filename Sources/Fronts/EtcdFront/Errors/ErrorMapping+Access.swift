@@ -1,6 +1,6 @@
-internal import MartletAccess
 internal import MartletController
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
+internal import MartletKeyspace
 
 // Errors of a cluster that requires authentication, and of quotas.
 extension ErrorMapping {

@@ -1,4 +1,4 @@
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
 
 // These are all `Unavailable`, on which etcd's clients resume their watches and lease renewals.
 extension ErrorMapping {

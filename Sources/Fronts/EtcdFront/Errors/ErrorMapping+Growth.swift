@@ -1,4 +1,4 @@
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
 
 extension ErrorMapping {
     /// Why a single node with these contents in its default store cannot get a peer; nil if it can.

@@ -1,4 +1,4 @@
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
 internal import MartletKeyspace
 
 extension ErrorMapping {

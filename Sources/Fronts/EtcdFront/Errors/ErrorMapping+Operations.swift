@@ -1,5 +1,5 @@
 internal import MartletController
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
 internal import MartletModel
 
 // Errors of the health, placement and upgrade calls. The text after the semicolon is the fix.

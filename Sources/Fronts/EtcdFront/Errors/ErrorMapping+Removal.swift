@@ -1,7 +1,6 @@
-internal import MartletHTTP2Wire
-internal import MartletKeyspaceModel
+internal import MartletEtcdWire
+internal import MartletHost
 internal import MartletModel
-internal import MartletUserInput
 
 // Errors of a member's removal that etcd does not have.
 extension ErrorMapping {

@@ -1,8 +1,6 @@
-internal import MartletAccess
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletHTTP2Wire
 internal import MartletKeyspace
 
 /// etcd's errors, word for word: clients tell them apart by the message (etcd's rpctypes).

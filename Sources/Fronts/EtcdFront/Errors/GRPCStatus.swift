@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
+internal import MartletModel
 
 /// How a call ended, as its trailers say it.
 struct GRPCStatus: Error, Sendable, Equatable {

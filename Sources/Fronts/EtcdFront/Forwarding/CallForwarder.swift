@@ -1,11 +1,9 @@
 internal import DequeModule
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The handler of calls whose keyspace has no usable replica on this node: it relays them to a holder.
 ///

@@ -1,9 +1,6 @@
-internal import MartletAccess
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// A handler whose long-running calls can continue on another replica.

@@ -2,7 +2,7 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Takes the calls off the replicas that a move removes, and other nodes' calls off a node that stops.
 ///

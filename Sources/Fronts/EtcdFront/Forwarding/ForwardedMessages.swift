@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
+internal import MartletFormats
 internal import MartletModel
-internal import MartletTraceWire
 
 // The messages of a link's two streams. Each is the call's number, one byte for the kind and then the
 // kind's fields. The origin chooses the number.

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A peer note between an origin, which has a keyspace's client, and a holder, which has a replica.
 ///

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Connects one shard's forwarding components to peer notes, timers and keyspace moves.
 final class ForwardingService {

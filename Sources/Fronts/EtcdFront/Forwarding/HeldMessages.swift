@@ -1,8 +1,7 @@
 internal import DequeModule
-internal import MartletBytes
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The messages of forwarded streams that have arrived before their clients have room for them.
 ///

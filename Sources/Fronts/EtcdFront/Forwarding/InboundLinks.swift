@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
+internal import MartletFormats
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTraceWire
+internal import MartletNodeRuntime
 
 /// The holder's end of a link, which stands in for the session half of the calls that arrive on it.
 typealias InboundLink = ServiceLink<ServedCalls>

@@ -1,6 +1,6 @@
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Fetches a `KeyspaceReport` from the holders of a keyspace, and answers other nodes' queries.
 ///

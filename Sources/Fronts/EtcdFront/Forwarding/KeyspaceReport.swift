@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletKeyspace

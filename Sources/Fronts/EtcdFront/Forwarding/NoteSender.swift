@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Sends one shard's forwarding notes.
 struct NoteSender {

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The links from this shard to the holders of its keyspaces: holder selection, failover and expiry.
 ///

@@ -1,8 +1,6 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A JSON request, converted into what a gRPC client would have sent.
 struct GatewayCall {

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletSessions
+internal import MartletModel
+internal import MartletNodeRuntime
 
 /// Writes one call's protobuf responses as JSON, in the format of etcd's gateway.
 final class GatewayResponse {

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletSessions
+internal import MartletModel
+internal import MartletNodeRuntime
 
 /// The streams of an HTTP/2 connection that are not gRPC: the JSON gateway and the monitoring endpoints.
 ///

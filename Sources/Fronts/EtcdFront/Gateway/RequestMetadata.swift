@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
+internal import MartletFormats
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTraceWire
+internal import MartletNodeRuntime
 
 /// The headers of an HTTP/1 request that correspond to gRPC metadata.
 ///

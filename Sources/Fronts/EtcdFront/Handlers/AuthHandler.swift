@@ -1,16 +1,12 @@
-internal import MartletAccess
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletController
 internal import MartletCryptography
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletHTTP2Wire
+internal import MartletHost
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletUserInput
+internal import MartletOperations
 
 /// The Auth service: a keyspace's users and roles, and password logins.
 final class AuthHandler: CallHandler {

@@ -1,10 +1,8 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The Cluster service and Martlet's node calls; `OperationsHandler` serves those that change no member.
 ///

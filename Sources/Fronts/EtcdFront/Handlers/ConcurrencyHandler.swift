@@ -1,9 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// The Lock and Election services.

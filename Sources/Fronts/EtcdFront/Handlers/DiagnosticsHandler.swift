@@ -1,9 +1,7 @@
-internal import MartletBytes
 public import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 
 /// Collects the reports of all members, reduced to `tenant` unless that is nil.
 ///

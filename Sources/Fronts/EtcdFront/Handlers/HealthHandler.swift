@@ -1,7 +1,4 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// The gRPC health checking protocol.

@@ -1,12 +1,10 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The KV service: ranges, puts, deletions, transactions and compaction; also history and reverts.
 final class KVHandler: CallHandler {

@@ -1,8 +1,6 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// The Users service, which manages the cluster users of the caller's tenant.

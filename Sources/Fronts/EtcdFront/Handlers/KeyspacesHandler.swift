@@ -1,9 +1,7 @@
-internal import MartletBytes
 public import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-public import MartletKeyspaceModel
-internal import MartletModel
+public import MartletModel
 
 /// The Keyspaces and Trash services, which run on the home shard and are limited to the caller's tenant.
 ///

@@ -1,10 +1,7 @@
 internal import DequeModule
-internal import MartletAccess
-internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// The Lease service.

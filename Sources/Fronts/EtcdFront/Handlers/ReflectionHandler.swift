@@ -1,7 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// gRPC server reflection, which gives the `.proto` descriptors to clients that have none.
 final class ReflectionHandler: CallHandler {

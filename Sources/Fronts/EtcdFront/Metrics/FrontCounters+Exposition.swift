@@ -1,6 +1,5 @@
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 
 extension FrontCounters {
     /// Writes one shard's counters; the runtime sums them over the shards.

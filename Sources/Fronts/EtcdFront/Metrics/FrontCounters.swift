@@ -1,6 +1,5 @@
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 
 /// What a front has counted since its start: plain numbers, an addition each.
 struct FrontCounters {

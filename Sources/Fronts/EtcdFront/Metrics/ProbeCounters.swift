@@ -1,4 +1,4 @@
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 
 /// The results of `/health`, `/livez` and `/readyz`; a check is exported once it has run.
 struct ProbeCounters {

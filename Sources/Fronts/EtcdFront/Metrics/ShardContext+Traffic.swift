@@ -1,10 +1,6 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 
 // Counts the calls of each keyspace on the node that executes them, so a forwarded call counts once.
 extension ShardContext {

@@ -1,6 +1,5 @@
 internal import MartletController
-internal import MartletHTTP2Wire
-internal import MartletKeyspaceModel
+internal import MartletEtcdWire
 internal import MartletModel
 
 extension SetDeletionRequest {

@@ -1,5 +1,5 @@
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// What a probe is told of a node, apart from reading.
 struct NodeHealth: Equatable {

@@ -1,12 +1,10 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 
 /// Serves the monitoring endpoints.
 ///

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
+internal import MartletModel
 
 /// The head of an HTTP request for one of the monitoring endpoints.
 public struct ProbeRequest: Sendable {

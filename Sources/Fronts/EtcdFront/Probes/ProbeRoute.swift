@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
+internal import MartletModel
 
 /// The routes `/version`, `/health`, `/livez`, `/readyz` and `/metrics`, with etcd's responses.
 enum ProbeRoute: Equatable {

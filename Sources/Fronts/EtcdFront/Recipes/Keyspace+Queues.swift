@@ -1,7 +1,5 @@
-internal import MartletBytes
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 extension Keyspace {

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// One call of Observe: who leads, whatever it proclaims, and who leads after it.
 ///

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// One call of Proclaim: a new value for the key of one who leads.
 ///

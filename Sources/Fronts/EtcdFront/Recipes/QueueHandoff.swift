@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// What the next replica needs to continue a waiting Lock or Campaign call.
 struct QueueHandoff {

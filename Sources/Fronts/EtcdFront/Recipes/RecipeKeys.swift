@@ -1,6 +1,5 @@
-internal import MartletBytes
-internal import MartletHTTP2Wire
-internal import MartletKeyspaceModel
+internal import MartletEtcdWire
+internal import MartletModel
 
 /// The keys of locks and elections, which clients' own recipes share: `name/` and the lease in hex.
 enum RecipeKeys {

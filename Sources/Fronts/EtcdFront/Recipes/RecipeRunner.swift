@@ -1,11 +1,9 @@
-internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Executes the effects of recipes and feeds the results back to them.
 ///

@@ -1,5 +1,5 @@
-internal import MartletKeyspaceModel
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletModel
 
 /// What is known about a member that is to be removed, and the risks that follow from it (docs/design/membership.md).
 struct RemovalEvidence {

@@ -1,8 +1,7 @@
 internal import MartletController
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Gathers `RemovalEvidence` on the home shard, and answers other members' surveys.
 struct RemovalSurvey {

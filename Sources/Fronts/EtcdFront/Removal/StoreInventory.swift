@@ -1,6 +1,6 @@
-public import MartletBytes
 public import MartletController
-public import MartletSessions
+public import MartletModel
+public import MartletNodeRuntime
 
 /// Looks into this node's object stores, and calls `reply` once, on any thread, within a few seconds.
 public typealias StoreInspector =

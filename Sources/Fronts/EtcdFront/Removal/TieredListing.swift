@@ -1,5 +1,5 @@
-public import MartletBytes
-public import MartletSessions
+public import MartletModel
+public import MartletNodeRuntime
 
 /// The tiered objects in a leaving member's directory, for the staying members to compare (docs/design/membership.md).
 public struct TieredListing: PeerPayload, Sendable, Equatable {

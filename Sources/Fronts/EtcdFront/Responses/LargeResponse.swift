@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// An answer of many bytes, given bit by bit as the client takes it.
 ///

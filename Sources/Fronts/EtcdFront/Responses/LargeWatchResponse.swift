@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A watch response that is sent in parts as its client reads, each with only its own values in memory.
 struct LargeWatchResponse: Sendable {

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A range's answer of any length: measured once, then encoded piece by piece from the tree.
 ///

@@ -1,7 +1,7 @@
 internal import MartletController
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The copies of keyspaces that paused responses keep, with the values that were cached in each.
 ///

@@ -1,6 +1,6 @@
 internal import DequeModule
 internal import MartletController
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Decides when the calls of one shard may add to the response budget, and resumes those that had to wait.
 ///

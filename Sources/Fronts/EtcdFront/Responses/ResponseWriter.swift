@@ -1,13 +1,10 @@
-internal import MartletAccess
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Sends responses that may be large, producing their bytes only as fast as the client reads.
 ///

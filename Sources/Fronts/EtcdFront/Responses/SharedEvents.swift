@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The bytes of events that many watches hear, encoded once for all of them.
 ///

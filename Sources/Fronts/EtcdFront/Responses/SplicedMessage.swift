@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// An encoded response that refers to its large values, so that it does not hold them twice.
 struct SplicedMessage: Sendable {

@@ -1,9 +1,7 @@
-internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletHTTP2Wire
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A stream of responses that is made bit by bit, elsewhere, as the client takes it.
 ///

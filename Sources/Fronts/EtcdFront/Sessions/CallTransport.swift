@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
+internal import MartletModel
 
 /// The wire protocol beneath a `ClientConnection`: gRPC over HTTP/2, or JSON over HTTP/1.
 ///

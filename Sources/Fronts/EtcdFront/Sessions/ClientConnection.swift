@@ -1,10 +1,8 @@
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// The session half of one connection's calls: it routes each to its shard and relays the responses.
 ///

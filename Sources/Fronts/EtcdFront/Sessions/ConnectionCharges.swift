@@ -2,7 +2,7 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import Synchronization
 
 /// The response bytes that one client has yet to read, which the shards that run its calls also see.

@@ -1,6 +1,6 @@
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Counts one connection against the quotas of each tenant that uses it, and of that tenant's first user.
 struct ConnectionPermits {

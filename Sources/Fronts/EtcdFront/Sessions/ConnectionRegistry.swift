@@ -1,5 +1,5 @@
 internal import MartletController
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Identifies a connection on its shard; it stays invalid after the connection has closed.
 struct ConnectionID: Hashable, Sendable {

@@ -1,12 +1,10 @@
 internal import DequeModule
-public import MartletAdministration
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletHTTP2Wire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
+public import MartletOperations
 
 extension EtcdFront: KeyspaceOperations {
     public func start(

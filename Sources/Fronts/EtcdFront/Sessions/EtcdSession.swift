@@ -1,10 +1,8 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletEtcdWire
-public import MartletHTTP2Wire
+public import MartletEtcdWire
+internal import MartletFormats
 public import MartletModel
-public import MartletSessions
-internal import MartletTraceWire
+public import MartletNodeRuntime
 
 /// One gRPC connection: it turns HTTP/2 into calls and their responses back into HTTP/2.
 ///

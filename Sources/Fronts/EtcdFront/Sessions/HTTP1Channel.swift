@@ -1,4 +1,4 @@
-public import MartletSessions
+public import MartletNodeRuntime
 
 /// Where an HTTP response is written: an HTTP/1 connection or an HTTP/2 stream.
 public protocol HTTPResponseSink: AnyObject {

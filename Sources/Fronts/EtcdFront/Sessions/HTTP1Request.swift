@@ -1,5 +1,5 @@
 internal import MartletEtcdWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A validated HTTP/1 request head, or an HTTP/2 one converted to it.
 struct HTTP1Request {

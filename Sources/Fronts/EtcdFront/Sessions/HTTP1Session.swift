@@ -1,9 +1,7 @@
 internal import DequeModule
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// One HTTP/1 connection on the etcd port: the JSON gateway and the monitoring endpoints.
 ///

@@ -1,6 +1,6 @@
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Tells the node's directory who uses a connection, without taking its lock for every call.
 struct LoginRecorder {

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletCompression
-internal import MartletHTTP2Wire
-internal import MartletRecords
+internal import MartletEtcdWire
+internal import MartletModel
 
 /// Decompresses one connection's gzip requests.
 ///

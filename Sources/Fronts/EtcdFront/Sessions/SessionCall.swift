@@ -1,8 +1,7 @@
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The state of one call in its session half.
 struct SessionCall {

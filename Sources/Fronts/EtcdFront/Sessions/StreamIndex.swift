@@ -1,4 +1,4 @@
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
 
 /// Finds the call of a stream that was reset; it costs nothing until a connection's first reset.
 struct StreamIndex {

@@ -1,13 +1,10 @@
-internal import MartletAccess
-internal import MartletBytes
 internal import MartletController
 internal import MartletCryptography
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The Tenants service, which runs on the home shard.
 ///

@@ -1,10 +1,9 @@
 internal import MartletController
 internal import MartletEtcdWire
+internal import MartletFormats
 internal import MartletGroups
-internal import MartletHTTP2Wire
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTraceWire
+internal import MartletNodeRuntime
 
 /// Records the stages of the sampled calls that execute on one shard.
 ///

@@ -1,8 +1,7 @@
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletSessions
-internal import MartletTraceWire
+internal import MartletFormats
+internal import MartletNodeRuntime
 
 /// Ends the server spans of one connection's calls, and reports the slow ones.
 struct ConnectionTracer {

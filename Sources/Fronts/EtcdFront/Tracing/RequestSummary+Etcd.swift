@@ -1,8 +1,7 @@
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletSessions
-internal import MartletTraceWire
+internal import MartletFormats
+internal import MartletNodeRuntime
 
 extension RequestSummary {
     /// `keyspace` is the name within the caller's tenant, as the client sent it; nil for the default.

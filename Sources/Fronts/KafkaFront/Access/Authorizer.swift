@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Checks one request's accesses, finds its topics within the caller's tenant, and writes the audit log.
 ///

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A caller's namespace and permissions under one version of the tenancy; requests carry it to other shards.
 final class CallerScope: Sendable {

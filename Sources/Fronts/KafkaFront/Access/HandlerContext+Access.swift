@@ -1,6 +1,6 @@
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 // The checks for a request that has waited since its admission.
 extension HandlerContext {

@@ -1,5 +1,5 @@
 internal import MartletKafkaWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 extension KafkaAPI {
     /// Whether it makes an audited change that is no `AdminOperation`, which does its own auditing.

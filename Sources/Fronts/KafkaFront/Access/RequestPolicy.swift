@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// What a request needs before its handler runs.
 enum RequestPolicy {

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// One connection's scope, its place in the connection quota, and the delay that quotas put on it.
 ///

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinators
+internal import MartletModel
+internal import MartletStreams
 
 /// The topics that each caller's subscription patterns may match, cached because every heartbeat needs them.
 final class VisibleCatalogs {

@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Serves DescribeAcls, CreateAcls and DeleteAcls (KIP-140) for the caller's tenant, on the home shard.
 struct ACLHandler: RequestHandler {

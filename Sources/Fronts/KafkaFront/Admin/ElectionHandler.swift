@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletStreams
 
 /// Serves ElectLeaders (KIP-460) on the home shard.
 ///

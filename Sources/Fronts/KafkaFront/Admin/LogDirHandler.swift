@@ -1,11 +1,9 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 
 /// Serves DescribeLogDirs; a node reports one directory, whatever its number of shards.
 struct LogDirHandler: RequestHandler {

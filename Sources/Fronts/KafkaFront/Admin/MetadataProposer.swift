@@ -1,11 +1,9 @@
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTiering
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// Runs the operations of an admin request on the home shard.
 struct MetadataProposer: RequestHandler, OperationRunner {

@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Serves DescribeQuorum (KIP-595, KIP-836) on the home shard.
 ///

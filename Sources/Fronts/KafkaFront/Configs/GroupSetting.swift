@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletStreams
 
 /// How a stored value changes a group.
 enum GroupSettingEffect: Sendable {

@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
 
 /// Keeps a settings change from ending a mirror or a restore; it runs on the home shard.

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import Synchronization
 
 /// A client connection as handlers on any shard see it.

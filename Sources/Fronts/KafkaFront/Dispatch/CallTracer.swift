@@ -1,11 +1,10 @@
-internal import MartletBytes
 internal import MartletController
+internal import MartletFormats
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTraceWire
 
 /// Starts and ends the traces of Kafka requests, and reports the slow requests.
 struct CallTracer {

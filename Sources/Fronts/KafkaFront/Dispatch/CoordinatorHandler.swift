@@ -1,7 +1,5 @@
-internal import MartletBytes
-internal import MartletCoordinatorService
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A handler whose requests may name keys that the coordinators of several shards serve.
 protocol CoordinatorHandler: RequestHandler, SendableMetatype {

@@ -1,9 +1,8 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTiering
 
 extension HandlerContext: TieringHost {
     func makeTieringService() -> TieringService? {

@@ -1,15 +1,10 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
-internal import MartletCoordinators
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTelemetry
-internal import MartletTiering
 internal import Synchronization
 
 /// The services that all handlers and components of one shard's front share.

@@ -1,9 +1,7 @@
-internal import MartletBytes
-internal import MartletCoordinatorService
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 extension HandlerContext {
     var peers: PeerRPC { environment.peers }

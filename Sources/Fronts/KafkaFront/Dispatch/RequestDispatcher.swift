@@ -1,11 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Decodes and admits a session's requests, and starts each on the shard where its handler runs.
 ///

@@ -1,7 +1,7 @@
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The part of a request that concerns one partition.
 protocol PartitionWork: Sendable {

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 internal import Synchronization
 
 /// A request for an API, or a version of it, that is not served.

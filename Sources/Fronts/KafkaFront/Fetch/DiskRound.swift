@@ -1,7 +1,7 @@
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Carries out the disk reads of one pass.
 ///

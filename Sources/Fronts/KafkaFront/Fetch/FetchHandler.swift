@@ -1,12 +1,10 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTelemetry
 
 /// A fetch from its arrival until its response.
 private final class FetchOperation {

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A consumer's incremental fetch session (KIP-227): its partitions, and what it was last told of each.
 ///

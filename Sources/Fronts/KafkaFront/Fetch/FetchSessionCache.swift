@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// The fetch sessions of one shard's connections; it has an even share of the node's limits.
 ///

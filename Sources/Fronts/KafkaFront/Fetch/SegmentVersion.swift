@@ -1,6 +1,6 @@
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletStreams
 
 /// How far a replica's segments have been compacted and trimmed.

@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletStreams
 
 /// Serves the consumer group protocol of KIP-848 on the coordinators' shards.
 struct ConsumerGroupHandler: CoordinatorHandler {

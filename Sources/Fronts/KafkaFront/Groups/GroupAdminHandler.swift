@@ -1,11 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletStreams
 
 /// Serves DescribeGroups, ListGroups and DeleteGroups on the coordinators' shards.
 struct GroupAdminHandler: CoordinatorHandler {

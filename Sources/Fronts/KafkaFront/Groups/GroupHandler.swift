@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
-internal import MartletCoordinators
 internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletStreams
 
 /// Serves the classic consumer group protocol on the coordinators' shards.
 struct GroupHandler: RequestHandler {

@@ -2,7 +2,7 @@ internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Keeps ListGroups and ListTransactions from looking complete when they are not; it runs on the home shard.
 ///

@@ -1,12 +1,11 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletNodeClient
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// Routes the typed requests of this node's features; only the home shard's instance gets any.
 ///

@@ -2,7 +2,7 @@ internal import DequeModule
 internal import MartletClientCore
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletOperations
 
 /// The unanswered requests of one link, oldest first; each is completed exactly once.
 final class LinkCalls {

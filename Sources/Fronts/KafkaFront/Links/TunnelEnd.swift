@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletModel
-internal import MartletNodeClient
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// What a tunnel is connected to on one of its two nodes.
 protocol TunnelEnd: AnyObject {

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletModel
-internal import MartletNodeClient
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// A peer message of a tunnel.
 ///

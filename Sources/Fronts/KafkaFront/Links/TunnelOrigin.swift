@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
-internal import MartletNodeClient
+internal import MartletModel
+internal import MartletOperations
 
 /// A tunnel's end at the caller: it encodes typed requests and decodes their responses.
 ///

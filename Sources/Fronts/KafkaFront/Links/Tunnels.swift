@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Carries features' requests to other nodes, as Kafka frames in links over the peer connections.
 ///

@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletCryptography
 internal import MartletEnvironment
+internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSASLWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A SASL mechanism.
 enum LoginMechanism: Sendable, Equatable {

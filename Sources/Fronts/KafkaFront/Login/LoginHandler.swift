@@ -1,13 +1,11 @@
 internal import DequeModule
-internal import MartletBytes
 internal import MartletController
 internal import MartletCryptography
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSASLWire
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Serves SaslHandshake and SaslAuthenticate (KIP-43, 84, 152, 255, 368) on the connection's shard.
 ///

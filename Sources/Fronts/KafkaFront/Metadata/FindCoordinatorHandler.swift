@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletNodeRuntime
 
 /// Serves FindCoordinator on the home shard.
 struct FindCoordinatorHandler: RequestHandler {

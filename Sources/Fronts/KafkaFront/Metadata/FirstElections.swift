@@ -1,7 +1,7 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Holds responses on the home shard until new groups have elected their first leaders.
 ///

@@ -1,7 +1,7 @@
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletModel
+internal import MartletStreams
 
 /// Views of one shard's copy of the cluster metadata; each is current whenever it is read.
 ///

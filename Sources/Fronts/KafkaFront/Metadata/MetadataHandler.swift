@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Serves Metadata, DescribeCluster and DescribeTopicPartitions on the home shard.
 struct MetadataHandler: RequestHandler {

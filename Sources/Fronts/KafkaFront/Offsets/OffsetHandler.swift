@@ -1,10 +1,8 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
 
 /// A partition of a request, with the request's own fields for it.

@@ -4,8 +4,8 @@ internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSegments
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletStorage
 internal import MartletStreams
 
 /// The offset lookups of one ListOffsets request on one shard.

@@ -1,5 +1,5 @@
 internal import MartletModel
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletStreams
 
 /// A search for a record by timestamp in a snapshot of a partition; it can run on any thread.

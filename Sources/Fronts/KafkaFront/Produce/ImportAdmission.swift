@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletStreams
 
 extension ProduceError {

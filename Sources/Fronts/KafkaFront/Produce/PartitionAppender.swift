@@ -1,13 +1,11 @@
-internal import MartletBytes
 internal import MartletCompression
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTelemetry
 internal import Synchronization
 
 /// Appends produced batches to the partitions of one shard.

@@ -1,12 +1,11 @@
-internal import MartletBytes
 internal import MartletCompression
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSegments
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletStorage
 internal import MartletStreams
 
 // A producer that has seen its topic disappear may reuse sequence numbers for other records (docs/design/streams.md).

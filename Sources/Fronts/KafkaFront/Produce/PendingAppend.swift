@@ -1,12 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTelemetry
 
 /// The reason why a batch was not appended.
 enum ProduceError: Error {

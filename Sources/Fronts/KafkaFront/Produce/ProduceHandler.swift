@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
 
 /// One partition's batch in a Produce request.

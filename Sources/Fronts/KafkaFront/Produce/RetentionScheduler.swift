@@ -2,8 +2,8 @@ internal import DequeModule
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTiering
 
 /// Applies the topics' retention and compaction settings to the partitions of one shard.
 ///

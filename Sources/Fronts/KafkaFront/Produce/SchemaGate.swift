@@ -1,9 +1,8 @@
 internal import DequeModule
-internal import MartletBytes
 internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
 
 /// Holds validated batches until the schema registry confirms their schema IDs.

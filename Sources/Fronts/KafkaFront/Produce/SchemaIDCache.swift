@@ -1,6 +1,6 @@
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 extension Limits {
     /// Schema IDs that one shard remembers, over all topics; a full cache is emptied.

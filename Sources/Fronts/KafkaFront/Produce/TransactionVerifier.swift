@@ -1,10 +1,7 @@
-internal import MartletBytes
-internal import MartletCoordinatorService
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
 
 /// Holds transactional batches until their coordinator confirms that the partition is in the transaction.

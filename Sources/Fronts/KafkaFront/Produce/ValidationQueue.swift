@@ -1,12 +1,11 @@
 internal import DequeModule
-internal import MartletAdministration
-internal import MartletBytes
 internal import MartletCompression
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSegments
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletOperations
+internal import MartletStorage
 internal import MartletStreams
 
 extension Limits {

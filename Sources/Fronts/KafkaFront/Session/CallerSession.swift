@@ -4,7 +4,7 @@ internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// One caller's requests at this broker: it admits them, charges them, and keeps their responses in order.
 ///

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// A complete request that has not started.
 enum InboundRequest {

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
-public import MartletSessions
+public import MartletNodeRuntime
 
 /// One client connection: it frames requests for its ``CallerSession``, and writes the responses.
 ///

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// Replaces the records of a Produce request that is too large to hold by a marker, while it arrives.
 ///

@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletKafkaWire
-internal import MartletSessions
+internal import MartletModel
+internal import MartletNodeRuntime
 
 /// An encoded response frame, in pieces.
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Splits a client's byte stream into requests, each preceded by its length as a big-endian `Int32`.
 ///

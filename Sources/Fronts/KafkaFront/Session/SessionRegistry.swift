@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 extension Limits {
     /// Disk reads and searches of one shard that tenants divide; they are enough to keep the workers busy.

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletController
+internal import MartletModel
 
 /// The caller that named a queue's dead-letter topic, with whose current permissions letters are written.
 ///

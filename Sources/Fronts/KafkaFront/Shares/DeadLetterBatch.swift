@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletModel
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletStreams
 
 /// The input for one batch of a dead-letter topic, with the headers of KIP-1191.

@@ -1,13 +1,10 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTelemetry
 
 /// Moves one share group's dead letters from one partition to the group's dead-letter topic (KIP-1191).
 ///

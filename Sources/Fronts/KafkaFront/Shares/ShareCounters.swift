@@ -1,5 +1,5 @@
 internal import MartletModel
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 
 /// What one shard's share groups have done since the front started.
 struct ShareCounters {

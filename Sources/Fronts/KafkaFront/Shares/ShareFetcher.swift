@@ -2,7 +2,7 @@ internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
 
 /// Acquires records for the fetches of one shard's share sessions.

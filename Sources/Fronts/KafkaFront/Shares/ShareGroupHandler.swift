@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletStreams
 
 /// Serves ShareGroupHeartbeat and ShareGroupDescribe on the coordinators' shards.
 struct ShareGroupHandler: CoordinatorHandler {

@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletGroups
+internal import MartletHost
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletStreams
-internal import MartletUserInput
 
 /// The effective settings of a share group.
 struct ShareGroupSettings: Sendable {

@@ -1,8 +1,7 @@
-internal import MartletBytes
-internal import MartletCoordinatorService
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletStreams
 
 /// Gives a share group its start offset in a partition.

@@ -1,11 +1,8 @@
-internal import MartletBytes
-internal import MartletCoordinatorService
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTelemetry
 
 /// What a fetch finds in one partition.
 enum ShareProbe: Sendable {

@@ -1,13 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTelemetry
 
 /// Both sides of the requests between share coordinators and partition leaders, which go via home shards.
 struct SharePeers: RequestHandler {

@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTelemetry
 
 /// Proposes the commands of one share group in one partition, during one term of this node's leadership.
 ///

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel

@@ -1,11 +1,9 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTelemetry
 
 /// A partition of a share request that exists, and that the caller may read.
 struct ShareTarget: PartitionWork {

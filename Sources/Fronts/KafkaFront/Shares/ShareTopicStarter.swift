@@ -1,10 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletStreams
 
 /// Starts share groups in partitions from which no member has fetched, on their coordinators' shard.
 ///

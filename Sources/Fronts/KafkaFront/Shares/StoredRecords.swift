@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
 
 /// Batches that were read from disk or from the object store for a share group.

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Asks a node to charge its replicas of some partitions for a producer's markers: all of them, or none.
 struct ReservationRequest: PeerRequest, Equatable, Sendable {

@@ -1,11 +1,9 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
-internal import MartletCoordinators
 internal import MartletEnvironment
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletStreams
 
 /// Serves the APIs of idempotent and transactional producers on the coordinators' shards.
 struct TransactionHandler: RequestHandler {

@@ -1,4 +1,4 @@
-public import MartletTelemetry
+public import MartletNodeRuntime
 
 /// The level and format of a node's log.
 public struct LogSettings: Sendable, Equatable {

@@ -88,7 +88,7 @@ public struct MemoryBudget: Sendable, Equatable {
         let total = max(limit.bytes, SettingLimits.memoryBytes.lowerBound)
         (self.limit, totalBytes) = (limit, total)
         // The journal grows to several times the record memory, so more is not the default.
-        self.recordBytes = recordBytes ?? min(total / 8, Limits.recordMemoryBytes)
+        self.recordBytes = recordBytes ?? min(total / 8, ShardLimits.recordMemoryBytes)
         self.valueCacheBytes = valueCacheBytes ?? total / 8
         writtenValueBytes = valueCacheBytes ?? min(total / 8, Self.writtenValueBytesMax)
         logBytes = min(total / 8, ShardSettings().snapshotBytes)

@@ -1,4 +1,3 @@
-internal import MartletBytes
 public import MartletGroups
 public import MartletModel
 

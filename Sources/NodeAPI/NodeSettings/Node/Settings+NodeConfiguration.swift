@@ -184,7 +184,7 @@ extension Settings {
     ) throws(CLIError) {
         let given = try self[.memory]?.bytes(in: SettingLimits.memoryBytes, example: "4GiB")
         let limit = given.map { MemoryLimit(bytes: $0, source: .setting) } ?? available
-        let range = Limits.recordMemoryBytesMin...Limits.recordMemoryBytesMax
+        let range = ShardLimits.recordMemoryBytesMin...ShardLimits.recordMemoryBytesMax
         let records = try self[.recordMemory]?.bytes(in: range, example: "128MiB")
         let values = try self[.valueCache]?.bytes(
             in: SettingLimits.valueCacheBytes,

@@ -1,4 +1,4 @@
-internal import MartletYAML
+internal import MartletFormats
 
 /// Parses a YAML settings file, Martlet's or etcd's.
 enum YAMLSettings {

@@ -1,4 +1,4 @@
-internal import MartletYAML
+internal import MartletFormats
 
 /// A value in a YAML or JSON file, which knows its place for error messages.
 public struct YAMLField {

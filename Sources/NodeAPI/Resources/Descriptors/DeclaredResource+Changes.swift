@@ -1,5 +1,5 @@
 internal import MartletController
-public import MartletJSON
+public import MartletModel
 
 extension DeclaredResource {
     /// The fields that are set and differ from those of `current`, which is nil for a new resource.

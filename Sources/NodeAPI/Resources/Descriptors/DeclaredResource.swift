@@ -1,4 +1,4 @@
-public import MartletJSON
+public import MartletModel
 
 /// A resource with a descriptor, from which each tool derives its own form of the resource.
 ///

@@ -1,4 +1,4 @@
-public import MartletJSON
+public import MartletModel
 
 /// One field of a resource, or of the Terraform provider's own configuration.
 public struct ResourceField: Sendable {

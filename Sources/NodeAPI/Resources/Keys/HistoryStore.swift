@@ -1,8 +1,7 @@
-internal import MartletBytes
 public import MartletClientCore
 internal import MartletEnvironment
 internal import MartletEtcdWire
-public import MartletKeyspaceModel
+public import MartletModel
 internal import MartletResilience
 
 /// What a revert needs of a keyspace, with its caller's permissions.

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletKeyspaceModel
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletModel
 
 /// Undoes the changes to some keys between two revisions, in one new revision or not at all (docs/design/keyspace.md).
 ///

@@ -1,8 +1,7 @@
-public import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-public import MartletKeyspaceModel
-internal import MartletUserInput
+internal import MartletHost
+public import MartletModel
 
 /// One key, or the keys with a prefix.
 public struct KeyScope: Sendable, CustomStringConvertible {

@@ -1,4 +1,4 @@
-internal import MartletUserInput
+internal import MartletHost
 
 /// Why keys cannot be reverted.
 public enum RevertError: Error, Sendable, Equatable {

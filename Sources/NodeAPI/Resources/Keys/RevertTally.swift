@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletKeyspaceModel
+public import MartletModel
 
 /// What a revert does with a key; the raw values appear in JSON.
 public enum RevertAction: String, Sendable, CaseIterable, Codable {

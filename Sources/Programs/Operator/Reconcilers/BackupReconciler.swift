@@ -1,10 +1,8 @@
 import MartletAdminClient
 import MartletBackup
 import MartletClientCore
-import MartletKubernetes
-import MartletOperatorCore
+import MartletHost
 import MartletResources
-import MartletUserInput
 
 /// Starts a backup job on a node, follows it, and starts another if it is lost.
 struct BackupReconciler: Reconciler {

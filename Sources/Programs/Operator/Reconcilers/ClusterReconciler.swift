@@ -1,7 +1,5 @@
 import MartletAdminClient
-import MartletJSON
-import MartletKubernetes
-import MartletOperatorCore
+import MartletModel
 import MartletResources
 
 /// Observes a cluster, asks `ClusterPlanner` for the next step, and takes it.

@@ -1,6 +1,4 @@
 import FoundationEssentials
-import MartletKubernetes
-import MartletOperatorCore
 import MartletPKI
 import NIOSSL
 

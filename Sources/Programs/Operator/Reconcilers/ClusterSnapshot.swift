@@ -1,6 +1,4 @@
 import MartletAdminClient
-import MartletKubernetes
-import MartletOperatorCore
 
 /// A cluster's objects and health, read without a cache: a stale Pod could make two nodes stop at once.
 struct ClusterSnapshot {

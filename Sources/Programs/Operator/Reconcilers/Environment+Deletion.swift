@@ -1,5 +1,4 @@
 import MartletAdminClient
-import MartletOperatorCore
 import MartletResources
 
 extension Environment {

@@ -1,6 +1,4 @@
 import MartletAdminClient
-import MartletKubernetes
-import MartletOperatorCore
 import MartletResources
 
 /// A tenant that a resource has been allowed to manage, and a client of its cluster.

@@ -1,6 +1,4 @@
 import MartletAdminClient
-import MartletKubernetes
-import MartletOperatorCore
 import MartletResources
 
 extension UserSpec: ManagedSpec {

@@ -1,6 +1,6 @@
-import MartletBytes
+import MartletHost
+import MartletModel
 import MartletPKI
-import MartletSockets
 import NIOSSL
 
 /// What go-plugin requires of a plugin before the first call.

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Glibc
-import MartletFiles
-import MartletGRPCServer
+import MartletHost
+import MartletRemote
 import NIOCore
 import NIOPosix
 import NIOSSL

@@ -1,6 +1,6 @@
-import MartletBytes
-import MartletGRPCServer
-import MartletHTTP2Wire
+import MartletEtcdWire
+import MartletModel
+import MartletRemote
 
 /// One gRPC call with a single request and response.
 enum UnaryCall {

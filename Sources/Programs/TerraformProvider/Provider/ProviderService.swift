@@ -1,6 +1,6 @@
 import MartletAdminClient
-import MartletBytes
 import MartletEtcdWire
+import MartletModel
 
 /// The methods of the gRPC service `tfplugin6.Provider`.
 ///

@@ -1,8 +1,7 @@
 internal import MartletResilience
 
 import MartletAdminClient
-import MartletBytes
-import MartletJSON
+import MartletModel
 import MartletResources
 
 /// The steps of Terraform's resource lifecycle, which are the same for every type.

@@ -1,5 +1,5 @@
 import MartletAdminClient
-import MartletJSON
+import MartletModel
 import MartletResources
 
 /// `martlet_tenant`.

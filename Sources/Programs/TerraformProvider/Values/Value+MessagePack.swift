@@ -1,4 +1,4 @@
-import MartletBytes
+import MartletModel
 
 // MessagePack as Terraform uses it: an unknown value is an extension, whose refinements are ignored here.
 extension Value {

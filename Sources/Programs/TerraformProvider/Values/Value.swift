@@ -1,4 +1,4 @@
-import MartletJSON
+import MartletModel
 
 /// A value of Terraform's type system, as far as the provider's schemas use it.
 enum Value: Sendable, Hashable {

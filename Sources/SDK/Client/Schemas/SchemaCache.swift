@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 internal import Synchronization
 
 /// What a client remembers of the registry: only answers that a later registration cannot change.

@@ -1,4 +1,4 @@
-package import MartletJSON
+package import MartletModel
 
 /// A schema's text, its language, and the schemas that it references.
 public struct SchemaDefinition: Sendable, Hashable {

@@ -1,4 +1,4 @@
-package import MartletJSON
+package import MartletModel
 
 #if canImport(FoundationEssentials)
 internal import FoundationEssentials

@@ -1,4 +1,4 @@
-internal import MartletJSON
+internal import MartletModel
 
 /// A node's complete response to a `ServiceRequest`.
 package struct ServiceResponse: Sendable {

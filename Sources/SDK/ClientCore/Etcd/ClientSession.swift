@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
+internal import MartletModel
 internal import NIOCore
 
 /// One connection's calls, on its event loop.

@@ -1,6 +1,5 @@
 public import MartletEtcdWire
-public import MartletBytes
-public import MartletKeyspaceModel
+public import MartletModel
 internal import NIOCore
 
 /// One connection to a node's etcd port, which calls and streams share.

@@ -1,7 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import NIOCore
 
 /// A watch stream on a connection; see `ClientSession.Kind.resumableStream`.

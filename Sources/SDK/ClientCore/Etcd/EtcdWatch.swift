@@ -1,5 +1,5 @@
 internal import MartletEtcdWire
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// A watch that remembers its position, so that it continues on any connection without gaps or duplicates.
 ///

@@ -1,5 +1,5 @@
 internal import MartletEtcdWire
-public import MartletKeyspaceModel
+public import MartletModel
 
 // Martlet's calls for operators, which etcd rejects: see `ClientError.isUnimplemented`.
 extension KeyspaceAPI {

@@ -1,5 +1,5 @@
 internal import MartletEtcdWire
-public import MartletKeyspaceModel
+public import MartletModel
 
 extension KeyspaceAPI {
     /// Reads where automatic deletion is paused.

@@ -1,5 +1,5 @@
 internal import MartletEtcdWire
-public import MartletKeyspaceModel
+public import MartletModel
 
 // The Tenants service. A nil tenant stands for the caller's own. Every call throws
 // `ClientError.refused` unless the caller administers the cluster or, where noted, the tenant.

@@ -1,7 +1,6 @@
-public import MartletBytes
 public import MartletCryptography
 internal import MartletEtcdWire
-public import MartletKeyspaceModel
+public import MartletModel
 
 // The Users service. A cluster admin names another tenant's user as `acme/alice`.
 extension KeyspaceAPI {

@@ -1,5 +1,5 @@
 public import MartletEtcdWire
-public import MartletKeyspaceModel
+public import MartletModel
 
 /// The operations on a keyspace and its cluster, on behalf of one caller.
 ///

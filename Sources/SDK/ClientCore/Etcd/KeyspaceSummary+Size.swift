@@ -1,4 +1,4 @@
-public import MartletKeyspaceModel
+public import MartletModel
 
 extension KeyspaceSummary {
     /// Nil if no replica has answered; revisions start at 1.

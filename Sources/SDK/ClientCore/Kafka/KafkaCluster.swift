@@ -1,5 +1,5 @@
 public import MartletKafkaWire
-public import MartletBytes
+public import MartletModel
 
 /// Delivers typed requests to the brokers of a cluster.
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// What a near cache holds, and which of its reads in flight may still be stored.
 ///

@@ -1,6 +1,5 @@
 internal import CoreMetrics
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletResilience
 public import ServiceLifecycle
 internal import Synchronization

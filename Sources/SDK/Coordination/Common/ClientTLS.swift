@@ -1,4 +1,4 @@
-internal import MartletSockets
+internal import MartletHost
 public import NIOSSL
 
 /// Which servers a client trusts, and the certificate that it presents.

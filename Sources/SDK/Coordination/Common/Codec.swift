@@ -1,4 +1,4 @@
-internal import MartletJSON
+internal import MartletModel
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension CoordinationClient {
     /// The number of keys that one request of a paged read returns, unless the caller chooses another.

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The name of a key, and the type and format of its value.
 ///

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A stored key with its value and metadata.
 public struct KeyEntry<Value: Sendable>: Sendable {

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Consecutive keys of a range as of one revision.
 public struct KeyPage<Value: Sendable>: Sendable {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A range of keys in byte order, and the type and format of their values.
 ///

@@ -1,5 +1,5 @@
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension CoordinationClient {
     /// Runs `body` with a lease that is kept alive, and revokes the lease afterwards.

@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension CoordinationClient {
     /// Runs `body` while holding a lock, which contenders get in the order in which they asked.

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A lock that this process holds.
 public struct DistributedLock: Sendable {

@@ -2,7 +2,7 @@ internal import CoreMetrics
 internal import Logging
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletResilience
 
 /// Grants, renews and revokes leases.

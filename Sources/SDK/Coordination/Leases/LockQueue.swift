@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletResilience
 
 /// The contenders for a lock or an election, in the format of etcd's `concurrency` package.

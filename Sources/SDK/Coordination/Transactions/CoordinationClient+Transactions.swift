@@ -1,5 +1,5 @@
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletResilience
 
 extension CoordinationClient {

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension KeyTransaction {
     /// How a key's property must relate to a given value.

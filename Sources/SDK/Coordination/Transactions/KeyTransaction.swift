@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Conditions and operations that the server evaluates atomically, at one revision.
 ///

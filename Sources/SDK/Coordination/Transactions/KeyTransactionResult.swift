@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The outcome of a transaction, and what it read.
 public struct KeyTransactionResult: Sendable {

@@ -2,7 +2,7 @@ internal import CoreMetrics
 internal import Logging
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import Synchronization
 
 /// Keeps at most one connection and one login per endpoint, and chooses the endpoint for new calls.

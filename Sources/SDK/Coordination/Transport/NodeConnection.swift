@@ -1,6 +1,6 @@
 internal import MartletClientCore
-internal import MartletKeyspaceModel
 internal import MartletEtcdWire
+internal import MartletModel
 internal import Synchronization
 
 /// A connection to one node, and what is known about the node's responsiveness.

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Every change to a key or a range, in revision order, without gaps or duplicates.
 ///

@@ -1,4 +1,4 @@
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import MartletResilience
 
 /// The current state of a key or an election, followed by its latest state after each change.

@@ -2,7 +2,7 @@ internal import CoreMetrics
 internal import Logging
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A watch that moves to another node when its own fails, freezes or loses its leader.
 ///

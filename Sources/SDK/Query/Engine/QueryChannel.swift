@@ -1,6 +1,6 @@
 internal import Dispatch
 internal import MartletClientCore
-internal import MartletKeyspaceModel
+internal import MartletModel
 internal import Synchronization
 
 /// Lets a query's thread, whose SQLite callbacks must block, have the caller's task do its I/O.

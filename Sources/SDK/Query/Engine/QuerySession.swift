@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A query's view of the cluster, its budget and its pending output, all on the query's thread.
 ///

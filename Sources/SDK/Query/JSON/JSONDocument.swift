@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 /// A parsed argument of a JSON function, and the conversions of its parts back to SQL.
 struct JSONDocument {

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 /// A path in SQLite's syntax, such as `$.items[0]."unit price"` or `$[#-1]`.
 struct JSONPath {

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 /// `json_each(JSON, PATH)`, or `json_tree(JSON, PATH)` if it is recursive, with SQLite's columns.
 final class JSONTable: VirtualTable {

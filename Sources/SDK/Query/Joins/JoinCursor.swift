@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
+internal import MartletModel
 
 /// Reads a table through the index of a `Join` where there is one, and otherwise directly.
 final class JoinCursor: TableCursor {

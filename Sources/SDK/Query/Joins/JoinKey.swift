@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The values by which a join finds a row, reduced so that no affinity or collation tells equal ones apart.
 struct JoinKey {

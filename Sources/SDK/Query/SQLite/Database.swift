@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletCQueryShims
+internal import MartletModel
 
 /// An error that SQLite reported.
 struct SQLiteError: Error, Equatable {

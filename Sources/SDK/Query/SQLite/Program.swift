@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The bytecode of a statement, as `EXPLAIN` lists it (<https://sqlite.org/opcode.html>).
 struct Program {

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletCQueryShims
+internal import MartletModel
 
 /// A value that passes between SQLite and the tables; unlike a `QueryValue`, its text may be any bytes.
 enum SQLValue: Hashable {

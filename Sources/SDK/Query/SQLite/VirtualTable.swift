@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A comparison of a column with a value in a query's `WHERE` or `ON` clause.
 struct Constraint: Hashable {

@@ -1,6 +1,6 @@
-internal import MartletBytes
 package import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletResilience
 
 /// Reads topics through a Kafka client, and follows their leaders.

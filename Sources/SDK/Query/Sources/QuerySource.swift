@@ -1,7 +1,5 @@
 package import MartletClientCore
-internal import MartletJSON
-package import MartletKeyspaceModel
-internal import MartletRecords
+package import MartletModel
 
 /// Converts a key or value in Confluent's wire format, including its five-byte header, to JSON.
 package struct SchemaDecoder: Sendable {

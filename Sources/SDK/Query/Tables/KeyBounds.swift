@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The range of keys that the constraints on a keyspace's `key` column leave.
 struct KeyBounds: Equatable {

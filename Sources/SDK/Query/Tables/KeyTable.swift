@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A keyspace as a table, with a row for each key.
 final class KeyTable: VirtualTable {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 #if canImport(FoundationEssentials)
 internal import FoundationEssentials

@@ -1,9 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletCompression
-internal import MartletJSON
 internal import MartletModel
-internal import MartletRecords
 
 /// Reads a topic partition by partition, and holds one fetch and one decompressed batch at a time.
 final class TopicCursor: TableCursor {

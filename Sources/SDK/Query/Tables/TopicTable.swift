@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
+internal import MartletModel
 
 /// A topic as a table, with a row for each committed record.
 final class TopicTable: VirtualTable {

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletCQueryShims
+internal import MartletModel
 
 /// Replaces SQLite's date functions by ones that read a `TimeValue`, and fail instead of returning `NULL`.
 ///

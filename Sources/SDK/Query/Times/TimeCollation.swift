@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Orders the texts of times by their `TimeValue`, and other texts by their bytes.
 enum TimeCollation {

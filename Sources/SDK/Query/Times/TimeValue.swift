@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// An instant, which is how every text of a time is compared and converted.
 ///

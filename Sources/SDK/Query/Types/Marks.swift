@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Rewrites a statement's tokens for the type checks and for the order of times, which needs no parser.
 struct Marks {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A use of a value for which SQLite would return wrong rows; each is the text of its error.
 enum Mistake: String, Comparable {

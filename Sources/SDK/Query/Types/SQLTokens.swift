@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Splits SQL into quoted texts, comments, words, parameters and single other characters.
 enum SQLTokens {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The tokens of a statement other than spaces and comments, by their position.
 struct SQLWords {

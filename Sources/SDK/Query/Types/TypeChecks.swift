@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Rejects a statement in which values of different types meet, because SQLite would return wrong rows.
 ///

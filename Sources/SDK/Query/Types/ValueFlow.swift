@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Where a value comes from.
 enum Origin: Hashable {

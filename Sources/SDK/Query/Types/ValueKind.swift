@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The type of a value, and for text its format.
 enum ValueKind: Hashable {

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 /// Converts Avro's binary encoding to plain JSON, in which a union is just the value of its branch.
 struct AvroDecoder {

@@ -1,4 +1,4 @@
-internal import MartletJSON
+internal import MartletModel
 
 /// Checks that the default values of an Avro schema's fields match their types.
 struct AvroDefaults {

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 /// A logical type of the Avro 1.12 specification, and its representation in JSON.
 enum AvroLogicalType: Equatable {

@@ -1,4 +1,4 @@
-internal import MartletJSON
+internal import MartletModel
 
 /// Builds an `AvroSchema`'s table from JSON, and rejects what Apache Avro's Java parser rejects.
 struct AvroParser {

@@ -1,4 +1,4 @@
-internal import MartletJSON
+internal import MartletModel
 
 /// Writes an Avro schema with the attribute order of Apache Avro's `Schema.toString`.
 ///

@@ -1,4 +1,4 @@
-internal import MartletJSON
+internal import MartletModel
 
 /// An Avro schema as a table of types that refer to each other by index.
 struct AvroSchema: Sendable {

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 #if canImport(FoundationEssentials)
 internal import FoundationEssentials

@@ -1,4 +1,4 @@
-internal import MartletJSON
+internal import MartletModel
 
 /// A JSON Schema as a table of subschemas that refer to each other by index.
 ///

@@ -1,4 +1,4 @@
-internal import MartletJSON
+internal import MartletModel
 
 /// Validates the keywords of a JSON Schema (drafts 4 to 2020-12) and builds its table of subschemas.
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 internal import Synchronization
 
 /// The files that a schema can import without a reference, because Confluent's clients register none.

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletCQueryShims
+internal import MartletModel
 
 /// The operations of Google's libprotobuf, on serialized `FileDescriptorProto`s.
 enum LibProtobuf {

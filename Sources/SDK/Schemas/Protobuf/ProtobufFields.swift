@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The fields of an encoded Protobuf message, split by number but not yet interpreted.
 struct ProtobufFields {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The content of a `FileDescriptorProto` that libprotobuf produced, with uninterpreted options.
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// An option, with its name and value as .proto text.
 struct ProtobufOption: Equatable, Sendable {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Writes a file as .proto text in the layout of Confluent's registry.
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A linked Protobuf file with the files that it imports.
 final class ProtobufSchema: Sendable {

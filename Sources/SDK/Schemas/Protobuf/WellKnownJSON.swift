@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 /// The special JSON forms of Google's well-known types and of Confluent's decimal.
 enum WellKnownJSON {

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 /// A part of a parsed schema that knows its memory, which can be a hundred times its text.
 protocol Footprint {

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 /// The JSON representations of the scalar types that Avro and Protobuf have in common.
 extension JSONValue {

@@ -1,11 +1,10 @@
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeSettings
 internal import MartletPeerWire
 internal import MartletResilience
-internal import MartletTransport
+internal import MartletSystemEnvironment
 
 /// Asks a running cluster for the IDs and peers of a node that was added to it.
 ///

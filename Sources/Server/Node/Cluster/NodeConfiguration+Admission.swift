@@ -1,8 +1,7 @@
-internal import MartletNodeSettings
 internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletNodeSettings
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
-internal import MartletTransport
 
 extension NodeConfiguration {
     /// Adds the membership that the data directory records or, on a first start, that the cluster grants.

@@ -1,7 +1,7 @@
 internal import Dispatch
 internal import MartletCPosix
+internal import MartletHost
 internal import MartletNodeSettings
-internal import MartletSockets
 internal import NIOCore
 internal import NIOPosix
 

@@ -3,7 +3,6 @@ internal import MartletGroups
 internal import MartletModel
 public import MartletNodeSettings
 internal import MartletSystemEnvironment
-internal import MartletTransport
 
 // Keeps a founder that has lost its data from running a second cluster (docs/design/membership.md).
 extension NodeConfiguration {

@@ -1,10 +1,10 @@
 internal import MartletController
 public import MartletGroups
 public import MartletModel
+internal import MartletNodeRuntime
 public import MartletNodeSettings
 internal import MartletPeerWire
-internal import MartletTelemetry
-public import MartletTransport
+public import MartletSystemEnvironment
 
 /// Tells the transport where to dial the shard's peers.
 ///

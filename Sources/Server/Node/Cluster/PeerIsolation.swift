@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletModel
 internal import Synchronization

@@ -1,11 +1,10 @@
 internal import MartletGroups
-internal import MartletNodeSettings
 internal import MartletModel
-internal import NIOCore
 internal import MartletNodeRuntime
+internal import MartletNodeSettings
 internal import MartletPeerWire
 internal import MartletSystemEnvironment
-internal import MartletTransport
+internal import NIOCore
 
 extension PeerTransport {
     /// Returns nil for a node without a peer address.

@@ -1,8 +1,8 @@
-internal import MartletBytes
 internal import MartletController
+internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletObjectStorage
-internal import MartletTiering
+internal import MartletRemote
 
 /// Checks that a joining node has the object store of the members, which describe theirs in marks.
 ///

@@ -1,8 +1,8 @@
 internal import MartletBackup
-internal import MartletBackupService
 internal import MartletGroups
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletTelemetry
+internal import MartletServices
 
 extension NodeConfiguration {
     /// Opens the backup store without contacting it; the wrapping keys are read again for each job.

@@ -1,6 +1,6 @@
-internal import MartletNodeSettings
 internal import MartletModel
-internal import MartletTelemetry
+internal import MartletNodeRuntime
+internal import MartletNodeSettings
 
 extension NodeConfiguration {
     /// The first line of a node's log.

@@ -1,7 +1,6 @@
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletOIDC
 internal import MartletPKI
-internal import MartletTelemetry
 internal import NIOSSL
 
 extension NodeConfiguration {

@@ -1,16 +1,10 @@
-internal import MartletAdministration
-internal import MartletBackupService
-internal import MartletClusterMetrics
 internal import MartletController
-internal import MartletDiagnostics
-internal import MartletMetering
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletMonitoring
 public import MartletNodeRuntime
 public import MartletNodeSettings
-internal import MartletSessions
-internal import MartletTelemetry
-internal import MartletTiering
+internal import MartletOperations
+internal import MartletServices
 
 extension NodeConfiguration {
     public var runtimeSettings: RuntimeSettings {

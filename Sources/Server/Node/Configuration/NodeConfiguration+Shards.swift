@@ -1,4 +1,4 @@
-internal import MartletFiles
+internal import MartletHost
 public import MartletNodeSettings
 public import MartletSystemEnvironment
 

@@ -1,10 +1,9 @@
 internal import FoundationEssentials
 internal import MartletModel
+internal import MartletMonitoring
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletOTLP
 internal import MartletPKI
-internal import MartletSessions
-internal import MartletTelemetry
 internal import NIOSSL
 
 extension NodeConfiguration {

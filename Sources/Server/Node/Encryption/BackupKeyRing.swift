@@ -1,6 +1,6 @@
 internal import MartletBackup
-internal import MartletEncryption
 internal import MartletNodeSettings
+internal import MartletStorage
 
 /// Opens a backup with the node's wrapping key, a key that its keyring remembers, or an old key file.
 struct BackupKeyRing: KeyUnwrapper {

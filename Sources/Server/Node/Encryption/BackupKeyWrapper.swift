@@ -1,6 +1,6 @@
 public import MartletBackup
-internal import MartletEncryption
 public import MartletNodeSettings
+internal import MartletStorage
 internal import MartletSystemEnvironment
 
 /// Wraps a backup's data key as a data directory's is, so the key file or Vault key alone opens it.

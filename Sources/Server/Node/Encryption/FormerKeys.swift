@@ -1,5 +1,5 @@
-internal import MartletEncryption
 public import MartletNodeSettings
+internal import MartletStorage
 internal import MartletSystemEnvironment
 
 // A keyring file keeps the key files that wrapped it earlier, so that its node can still read what they

@@ -1,5 +1,5 @@
 internal import FoundationEssentials
-internal import MartletJSON
+internal import MartletModel
 public import MartletNodeSettings
 internal import MartletSystemEnvironment
 

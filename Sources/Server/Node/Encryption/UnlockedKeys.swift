@@ -1,7 +1,7 @@
-public import MartletEncryption
+internal import MartletNodeRuntime
 public import MartletNodeSettings
+public import MartletStorage
 public import MartletSystemEnvironment
-internal import MartletTelemetry
 
 /// A data directory's keyring in the clear, together with its wrapped form.
 public struct UnlockedKeys: Sendable {

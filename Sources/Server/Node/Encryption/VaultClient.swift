@@ -1,9 +1,8 @@
 internal import FoundationEssentials
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 internal import MartletNodeSettings
-internal import MartletOutboundHTTP
 internal import MartletPKI
+internal import MartletRemote
 internal import NIOHTTP1
 internal import NIOSSL
 

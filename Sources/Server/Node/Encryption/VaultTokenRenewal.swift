@@ -1,8 +1,8 @@
-internal import MartletDiagnosticReports
-internal import MartletDiagnostics
-internal import MartletJSON
+internal import MartletFormats
+internal import MartletModel
+internal import MartletMonitoring
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletTelemetry
 
 /// Keeps the Vault token that a node was given valid for its backups and its next start.
 ///

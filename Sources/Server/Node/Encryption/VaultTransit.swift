@@ -1,5 +1,5 @@
 internal import FoundationEssentials
-internal import MartletJSON
+internal import MartletModel
 internal import MartletNodeSettings
 
 /// A client for one key of Vault's transit secrets engine, which encrypts without revealing the key.

@@ -1,6 +1,6 @@
 internal import FoundationEssentials
-public import MartletEncryption
 public import MartletNodeSettings
+public import MartletStorage
 internal import MartletSystemEnvironment
 
 /// The key that wraps a data directory's keyring: in a file, or in Vault.

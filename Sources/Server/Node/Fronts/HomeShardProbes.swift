@@ -1,9 +1,9 @@
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletEtcdFront
-internal import MartletHTTPFront
 internal import MartletModel
 internal import MartletNodeRuntime
+internal import MartletOperations
 internal import NIOCore
 
 /// Answers the HTTP port's probes by asking the etcd front on the home shard.

@@ -1,10 +1,10 @@
 internal import Glibc
-public import MartletDiagnosticReports
-internal import MartletDiagnostics
 internal import MartletEnvironment
+public import MartletFormats
+internal import MartletMonitoring
+internal import MartletNodeRuntime
 public import MartletNodeSettings
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
 
 extension NodeConfiguration {
     /// Connects the node's diagnostic reports to its process, disk and certificates.

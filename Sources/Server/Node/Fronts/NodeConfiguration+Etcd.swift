@@ -1,7 +1,7 @@
-internal import MartletDiagnostics
 internal import MartletEtcdFront
+internal import MartletMonitoring
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletSessions
 internal import MartletSystemEnvironment
 
 extension NodeConfiguration {

@@ -1,9 +1,8 @@
 internal import MartletAdminAPI
-internal import MartletBackupService
-internal import MartletHTTPFront
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletTelemetry
+internal import MartletOperations
+internal import MartletServices
 
 extension NodeConfiguration {
     func httpFront(

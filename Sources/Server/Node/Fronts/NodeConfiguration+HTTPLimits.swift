@@ -1,7 +1,7 @@
 internal import MartletGroups
-internal import MartletHTTPFront
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletSessions
+internal import MartletOperations
 internal import MartletSystemEnvironment
 
 extension NodeConfiguration {

@@ -1,12 +1,10 @@
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaFront
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletSessions
+internal import MartletStreams
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
-internal import MartletTiering
 
 extension NodeConfiguration {
     func kafkaFront(

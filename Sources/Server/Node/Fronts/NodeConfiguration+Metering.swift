@@ -1,7 +1,6 @@
-internal import MartletMetering
+internal import MartletMonitoring
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletSessions
-internal import MartletTelemetry
 
 extension NodeConfiguration {
     func meteringFront(_ services: ServiceMeter, log: Log) -> FrontFactory {

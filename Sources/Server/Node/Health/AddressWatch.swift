@@ -1,7 +1,7 @@
-internal import MartletDiagnosticReports
-internal import MartletDiagnostics
+internal import MartletFormats
+internal import MartletHost
+internal import MartletMonitoring
 internal import MartletNodeSettings
-internal import MartletSockets
 internal import NIOCore
 internal import NIOPosix
 

@@ -1,15 +1,13 @@
-internal import MartletBackupService
 internal import MartletCacheFront
 internal import MartletController
-internal import MartletDiagnosticReports
-internal import MartletDiagnostics
-internal import MartletMetering
+internal import MartletFormats
 internal import MartletModel
-internal import MartletNodeClient
+internal import MartletMonitoring
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletOIDC
+internal import MartletOperations
 internal import MartletResources
+internal import MartletServices
 
 /// Polls a node's backups, cache flushes, durable prefixes, reloads and audit log for their conditions.
 struct JobWatch: Sendable {

@@ -1,5 +1,5 @@
-internal import MartletDiagnosticReports
-internal import MartletDiagnostics
+internal import MartletFormats
+internal import MartletMonitoring
 internal import MartletNodeSettings
 
 /// Checks that the wrapping key is available, which a running node would not notice before its next start.

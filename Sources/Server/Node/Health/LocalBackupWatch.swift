@@ -1,9 +1,9 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletOperations
 
 /// Records in the metadata that this node's data directory has backups, for a removal while it is down.
 ///

@@ -1,10 +1,9 @@
 internal import MartletController
-internal import MartletDiagnosticReports
-internal import MartletDiagnostics
+internal import MartletFormats
 internal import MartletGroups
+internal import MartletMonitoring
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletTelemetry
-internal import MartletTiering
 internal import Synchronization
 
 /// Connects a node's background jobs and storage events to its health checks.

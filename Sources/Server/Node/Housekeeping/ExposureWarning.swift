@@ -1,8 +1,8 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletTelemetry
 
 /// Warns about what the node leaves open, at its start and when the cluster's requirement changes.
 struct ExposureWarning {

@@ -1,4 +1,4 @@
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 internal import NIOCore
 internal import NIOPosix
 internal import Synchronization

@@ -1,9 +1,8 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletSessions
-internal import MartletTelemetry
 
 /// Exports a node's memory budget as metrics, and warns when it rejects writes.
 struct MemoryMonitor {

@@ -1,6 +1,6 @@
-internal import MartletAdministration
 internal import MartletEnvironment
 internal import MartletGroups
+internal import MartletOperations
 internal import MartletSystemEnvironment
 
 /// Rebalances the node's memory pools by its resident size, at each tick of the home shard.

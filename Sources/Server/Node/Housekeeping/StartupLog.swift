@@ -1,8 +1,8 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
-internal import MartletTelemetry
-internal import MartletTransport
+internal import MartletNodeRuntime
+internal import MartletSystemEnvironment
 
 /// Logs at intervals what a starting or joining node waits for, until it first waits for nothing.
 struct StartupLog {

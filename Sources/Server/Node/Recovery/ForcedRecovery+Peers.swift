@@ -2,7 +2,7 @@ internal import MartletController
 internal import MartletGroups
 internal import MartletModel
 internal import MartletNodeSettings
-internal import MartletTransport
+internal import MartletSystemEnvironment
 
 extension ForcedRecovery {
     /// Fails if another member of `cluster` answers on its peer port.

@@ -1,10 +1,9 @@
-internal import MartletEncryption
 internal import MartletGroups
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletStorage
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
-internal import MartletTransport
 
 /// Carries out `--force-new-cluster` and `--recreate-lost-partitions` before the node recovers
 /// (docs/design/membership.md).

@@ -1,6 +1,6 @@
 internal import MartletController
-internal import MartletFiles
 internal import MartletGroups
+internal import MartletHost
 internal import MartletModel
 internal import MartletNodeSettings
 internal import MartletResources

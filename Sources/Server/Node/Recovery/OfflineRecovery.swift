@@ -1,10 +1,10 @@
 internal import MartletController
 public import MartletGroups
 public import MartletModel
+internal import MartletNodeRuntime
 public import MartletNodeSettings
 public import MartletResources
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
 
 /// A planned forced recovery of a stopped node from its own and other survivors' directories
 /// (docs/design/membership.md).

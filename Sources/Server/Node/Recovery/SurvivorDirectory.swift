@@ -1,10 +1,10 @@
-internal import MartletEncryption
-internal import MartletFiles
 internal import MartletGroups
+internal import MartletHost
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletStorage
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
 
 /// A survivor's data directory, locked and read as at a start.
 struct SurvivorDirectory {

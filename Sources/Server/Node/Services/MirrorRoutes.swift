@@ -1,11 +1,10 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
 internal import MartletClientCore
 internal import MartletController
 internal import MartletMirroring
-internal import MartletNodeClient
-internal import MartletSessions
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// The copies in the caller's tenant, as `martlet mirror status` reports them without a source.
 ///

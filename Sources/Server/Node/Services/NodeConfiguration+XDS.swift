@@ -1,9 +1,6 @@
-internal import MartletDiscovery
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletSessions
-internal import MartletTelemetry
-internal import MartletXDSFront
+internal import MartletServices
 
 extension NodeConfiguration {
     private var servesXDS: Bool { !listeners(of: .xds).isEmpty }

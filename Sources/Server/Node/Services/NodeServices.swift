@@ -1,17 +1,10 @@
-internal import MartletAPIKit
+internal import MartletAdminAPI
 internal import MartletCacheFront
-internal import MartletDiscovery
-internal import MartletFeatureFlags
 internal import MartletGroups
-internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletQueryAPI
-internal import MartletSchemaRegistry
-internal import MartletSessions
-internal import MartletSystemKeyspaces
-internal import MartletTelemetry
-internal import MartletXDSFront
+internal import MartletOperations
+internal import MartletServices
 
 /// The services that a node runs as clients of its own fronts.
 final class NodeServices: Sendable {

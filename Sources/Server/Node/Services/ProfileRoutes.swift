@@ -1,15 +1,13 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletDiagnosticReports
 internal import MartletEnvironment
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
-internal import MartletNodeClient
-internal import MartletSessions
+internal import MartletFormats
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletSystemEnvironment
 
 /// What `martlet debug profile` asks for: this node's memory by subsystem, and samples of its CPU time.

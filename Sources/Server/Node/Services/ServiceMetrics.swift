@@ -1,7 +1,6 @@
 internal import MartletGroups
 internal import MartletModel
-internal import MartletSessions
-internal import MartletTelemetry
+internal import MartletNodeRuntime
 internal import Synchronization
 
 /// Adds the metrics of services that run beside the shards to the node's page.

@@ -1,8 +1,7 @@
-internal import MartletEncryption
+public import MartletNodeRuntime
 public import MartletNodeSettings
-internal import MartletOIDC
+internal import MartletStorage
 public import MartletSystemEnvironment
-public import MartletTelemetry
 
 /// A start up to the recovery of the shards: the node knows its cluster and ID, and owns its directory.
 public struct NodeStartup: Sendable {

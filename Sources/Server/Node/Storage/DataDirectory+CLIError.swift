@@ -1,6 +1,6 @@
+internal import MartletNodeRuntime
 public import MartletNodeSettings
 public import MartletSystemEnvironment
-internal import MartletTelemetry
 
 extension DataDirectory {
     static func open(

@@ -1,8 +1,7 @@
-internal import MartletFiles
-internal import MartletNodeSettings
 internal import MartletGroups
-internal import MartletJournal
-internal import MartletSegments
+internal import MartletHost
+internal import MartletNodeSettings
+internal import MartletStorage
 internal import MartletSystemEnvironment
 
 /// The storage settings that depend on the size of the data directory's file system.

@@ -1,4 +1,4 @@
-internal import MartletFiles
+internal import MartletHost
 internal import MartletModel
 internal import MartletSystemEnvironment
 

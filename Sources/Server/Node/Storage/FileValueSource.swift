@@ -1,8 +1,7 @@
-internal import MartletBytes
-internal import MartletEncryption
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
+internal import MartletStorage
 internal import MartletSystemEnvironment
 internal import Synchronization
 

@@ -1,7 +1,7 @@
-public import MartletBytes
-internal import MartletEncryption
+public import MartletModel
+public import MartletNodeRuntime
 public import MartletNodeSettings
-public import MartletTiering
+internal import MartletStorage
 internal import Synchronization
 
 /// Keeps the key for tiered manifests, which follows a rotation of the wrapping key without a restart.

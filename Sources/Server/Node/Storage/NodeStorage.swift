@@ -1,9 +1,9 @@
-internal import MartletEncryption
 internal import MartletGroups
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletStorage
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
 
 /// The recovered storage of all of a node's shards.
 struct NodeStorage: Sendable {

@@ -1,13 +1,12 @@
-internal import MartletAdministration
 internal import MartletBackup
-internal import MartletBytes
 internal import MartletController
 internal import MartletEtcdFront
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletObjectStorage
+internal import MartletOperations
+internal import MartletRemote
 internal import MartletStreams
-internal import MartletTiering
 
 /// Tells what a node's object stores hold, so that a change of members loses nothing unnoticed
 /// (docs/design/membership.md).

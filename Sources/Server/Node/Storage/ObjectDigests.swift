@@ -1,4 +1,4 @@
-internal import MartletObjectStorage
+internal import MartletRemote
 
 /// Computes the digests of objects in the background, because a request cannot wait for a large store.
 ///

@@ -1,8 +1,7 @@
 internal import FoundationEssentials
 public import MartletNodeSettings
-public import MartletObjectStorage
 internal import MartletPKI
-internal import MartletCloudStorage
+public import MartletRemote
 internal import NIOSSL
 
 extension ObjectStoreSettings {

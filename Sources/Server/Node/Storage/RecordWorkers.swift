@@ -1,10 +1,9 @@
-internal import MartletEncryption
 internal import MartletEnvironment
-internal import MartletFiles
 internal import MartletGroups
+internal import MartletHost
 internal import MartletModel
 internal import MartletNodeRuntime
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletSystemEnvironment
 
 /// Reads records from segments on the node's workers, so that no event loop waits for a disk.
@@ -28,7 +27,7 @@ struct RecordWorkers: Sendable {
         let (root, shard, cipher, cache) = (root, shard, cipher, cache)
         let ticket = workers.submit(.fresh) {
             let disk = shard.groupsDisk(on: SystemDisk(root: root), cipher: cipher)
-            let reader = RecordReader(on: disk, in: shard.groupsFolder, cache: cache) {
+            let reader = LocalRecordReader(on: disk, in: shard.groupsFolder, cache: cache) {
                 Self.modificationTime(of: "\(root)/\($0)")
             }
             mailbox.post(.records(reader.run(read)))

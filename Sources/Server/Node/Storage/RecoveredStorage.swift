@@ -1,16 +1,14 @@
-internal import MartletNodeSettings
 internal import MartletController
-internal import MartletEncryption
 internal import MartletEnvironment
 internal import MartletEtcdFront
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletKeyspace
 internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletNodeSettings
 internal import MartletRaftCore
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
 
 /// What a shard finds on disk, and the threads that go on writing there.
 struct RecoveredStorage: Sendable {

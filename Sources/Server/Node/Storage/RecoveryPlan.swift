@@ -1,10 +1,8 @@
-public import MartletEncryption
-internal import MartletFiles
 internal import MartletGroups
-public import MartletJournal
+internal import MartletHost
 public import MartletModel
 internal import MartletNodeSettings
-public import MartletSegments
+public import MartletStorage
 public import MartletSystemEnvironment
 
 /// What the recovery of each shard needs to know about the node.

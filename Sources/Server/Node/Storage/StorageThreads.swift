@@ -1,12 +1,9 @@
-internal import MartletDiagnostics
-internal import MartletEncryption
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletModel
+internal import MartletMonitoring
 internal import MartletNodeRuntime
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
 
 /// A shard's two storage threads: one syncs the journal, one reads and writes snapshots.
 struct StorageThreads: Sendable {

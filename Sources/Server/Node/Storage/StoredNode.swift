@@ -1,9 +1,9 @@
 public import MartletGroups
 public import MartletModel
+public import MartletNodeRuntime
 public import MartletNodeSettings
 internal import MartletRaftCore
 public import MartletSystemEnvironment
-public import MartletTelemetry
 
 /// What a data directory says about its shards before they are read, and the checks of what they hold.
 public struct StoredNode: Sendable {

@@ -1,6 +1,6 @@
-internal import MartletBytes
-internal import MartletObjectStorage
-internal import MartletTiering
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletRemote
 
 /// Runs the shards' requests on the node's object store, each in a task of its own.
 ///

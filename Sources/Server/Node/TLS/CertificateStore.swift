@@ -1,13 +1,13 @@
-internal import MartletNodeSettings
-internal import MartletDiagnosticReports
 internal import Dispatch
 internal import Glibc
+internal import MartletFormats
+internal import MartletHost
+internal import MartletNodeRuntime
+internal import MartletNodeSettings
 internal import MartletPKI
-internal import MartletSockets
+internal import MartletSystemEnvironment
 internal import NIOSSL
 internal import Synchronization
-internal import MartletTelemetry
-internal import MartletTransport
 
 /// A node's TLS contexts, kept up to date with the PEM files that they were built from.
 ///

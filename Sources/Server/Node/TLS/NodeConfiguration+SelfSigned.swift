@@ -1,9 +1,9 @@
 internal import FoundationEssentials
 internal import Glibc
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
 internal import MartletPKI
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
 internal import NIOSSL
 
 extension NodeConfiguration {

@@ -1,8 +1,8 @@
+internal import MartletHost
 internal import MartletNodeSettings
-internal import MartletSockets
+internal import MartletSystemEnvironment
 internal import NIOSSL
 internal import Synchronization
-internal import MartletTransport
 
 /// The TLS context of a client listener.
 ///

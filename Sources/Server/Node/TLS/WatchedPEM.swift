@@ -1,8 +1,8 @@
-internal import MartletFiles
-internal import MartletNodeSettings
-internal import MartletDiagnosticReports
 internal import FoundationEssentials
 internal import Glibc
+internal import MartletFormats
+internal import MartletHost
+internal import MartletNodeSettings
 internal import MartletPKI
 internal import NIOSSL
 

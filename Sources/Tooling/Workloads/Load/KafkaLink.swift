@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
-internal import MartletRecords
+internal import MartletModel
 internal import Synchronization
 
 /// Sends batches to partition leaders, and finds the new leader after a failure.

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Builds the etcd requests of a workload's operations.
 struct KeyRequests: Sendable {

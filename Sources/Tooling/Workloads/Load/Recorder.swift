@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 internal import Synchronization
 
 /// The outcomes of one kind of operation or delivery.

@@ -1,5 +1,5 @@
-public import MartletBytes
 public import MartletClientCore
+public import MartletModel
 internal import NIOCore
 internal import NIOPosix
 

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
+internal import MartletModel
 internal import NIOCore
 internal import Synchronization
 

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletEtcdWire
+internal import MartletModel
 
 /// A single-key request that is encoded once; only the digits of its key are rewritten.
 struct RequestTemplate: Sendable {

@@ -1,8 +1,6 @@
-internal import MartletBytes
 public import MartletClientCore
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletRecords
 internal import Synchronization
 
 /// The preset of `bench stream`: a closed loop on an existing topic, with connections to its leaders.

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletClient
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The part of a run that uses the etcd port.
 struct KeyTraffic: Sendable {

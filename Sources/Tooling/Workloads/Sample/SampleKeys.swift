@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The demo's writers of keys.
 enum SampleKeys: CaseIterable {

@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletClient
 public import MartletClientCore
 internal import MartletMirroring
+internal import MartletModel
 
 /// Keeps a demo cluster supplied with the data of an imaginary web shop, in every service.
 ///

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
+internal import MartletModel
 
 /// The keyed JSON records of the demo's topics.
 enum SampleRecord {

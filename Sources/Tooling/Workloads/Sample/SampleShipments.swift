@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClient
 internal import MartletClientCore
+internal import MartletModel
 
 /// A demo topic of Avro records, whose schema has two versions, and a queue that works on it.
 enum SampleShipments {

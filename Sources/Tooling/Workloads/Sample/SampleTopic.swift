@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletClient
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// A demo topic and its producer.
 struct SampleTopic: Sendable {

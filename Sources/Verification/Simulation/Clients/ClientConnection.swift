@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletSessions
+internal import MartletModel
+internal import MartletNodeRuntime
 
 /// A TCP connection from a client to a real session, which delays, fragments and breaks.
 ///

@@ -1,5 +1,5 @@
 internal import MartletCheckers
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// Opens the connections between clients and nodes, and closes them when a node goes away.
 final class ClientNetwork: SimulationComponent, NodeObserver, Workload {

@@ -1,8 +1,5 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// An etcd client library: it keeps a connection per node, makes unary calls and logs in.

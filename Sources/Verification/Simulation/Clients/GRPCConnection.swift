@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
+internal import MartletModel
 
 /// How a gRPC call ended.
 enum GRPCOutcome {

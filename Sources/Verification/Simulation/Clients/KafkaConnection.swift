@@ -1,5 +1,4 @@
 internal import DequeModule
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletCryptography
 internal import MartletKafkaWire

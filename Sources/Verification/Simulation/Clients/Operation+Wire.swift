@@ -1,8 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension OperationRequest {
     /// The gRPC method and the encoded request.

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletCryptography
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The user with which Kafka clients log in, by SCRAM-SHA-256.
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Chance from a seed: xoshiro256** (Blackman, Vigna 2018), filled by SplitMix64.
 ///

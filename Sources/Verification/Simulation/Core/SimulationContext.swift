@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletCheckers
+internal import MartletModel
 
 /// The state that all components of a run share: virtual time, the event queue and the trace.
 final class SimulationContext {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A fingerprint of everything that happened, and the story of it for whoever wants to read it.
 ///

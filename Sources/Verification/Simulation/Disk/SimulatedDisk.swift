@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletEnvironment
+internal import MartletModel
 
 /// A disk with a volatile cache, as pessimistic as a real one may be.
 ///

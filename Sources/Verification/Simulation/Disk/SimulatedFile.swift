@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// A file as programs see it, and as it would be found after a power failure.
 final class SimulatedFile {

@@ -3,7 +3,7 @@ internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletSegments
+internal import MartletStorage
 
 /// Damages every kind of flushed file on all nodes at once, in places that leave a good copy.
 ///

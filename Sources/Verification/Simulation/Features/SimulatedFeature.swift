@@ -1,4 +1,4 @@
-internal import MartletSessions
+internal import MartletNodeRuntime
 
 /// A workload that runs a feature's async code on the nodes; `SimulationOptions.features` lists them.
 ///

@@ -1,12 +1,9 @@
 internal import HTTPTypes
 internal import Hummingbird
-internal import MartletAPIKit
-internal import MartletBytes
 internal import MartletEnvironment
-internal import MartletHTTPFront
-internal import MartletJSON
+internal import MartletModel
 internal import MartletNodeRuntime
-internal import MartletSessions
+internal import MartletOperations
 internal import NIOCore
 
 /// One process's HTTP port with a feature's real routes; requests enter after the HTTP parser.

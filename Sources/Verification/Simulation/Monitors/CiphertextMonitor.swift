@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
-internal import MartletEncryption
 internal import MartletModel
+internal import MartletStorage
 
 /// Searches every write to an encrypted node's disks for plaintext and for reused nonces.
 ///

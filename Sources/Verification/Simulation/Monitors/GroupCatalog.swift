@@ -1,5 +1,4 @@
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel

@@ -1,12 +1,10 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletStorage
 
 /// Compares the replicas of the clients' keyspaces after every turn, and checks their histories at the
 /// end of the run.

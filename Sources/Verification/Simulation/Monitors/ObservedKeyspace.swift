@@ -1,7 +1,5 @@
-internal import MartletAccess
 internal import MartletCheckers
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// What all replicas of one keyspace did, as seen from outside.

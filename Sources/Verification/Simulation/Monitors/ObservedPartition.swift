@@ -1,6 +1,4 @@
-internal import MartletBytes
 internal import MartletCheckers
-internal import MartletCoordinators
 internal import MartletModel
 internal import MartletStreams
 

@@ -1,11 +1,10 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletModel
 internal import MartletPeerWire
 internal import MartletRaftCore
+internal import MartletStorage
 
 /// Reports what replicas write, send and apply to `RaftObserver`, which checks Raft's invariants.
 final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {

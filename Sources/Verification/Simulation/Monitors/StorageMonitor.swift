@@ -1,9 +1,9 @@
 internal import MartletCheckers
 internal import MartletEnvironment
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
+internal import MartletStorage
 
 /// Checks that recovery and the scrubber report damage only where some was injected.
 final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {

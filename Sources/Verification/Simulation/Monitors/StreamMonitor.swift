@@ -1,10 +1,8 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletModel
+internal import MartletStorage
 internal import MartletStreams
 
 /// Follows the placement of partitions and coordinators, and compares their replicas after every

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 internal import MartletPeerWire
 
 /// The receiving ends of the links: streams of bytes, which production's `FrameAssembler` cuts.

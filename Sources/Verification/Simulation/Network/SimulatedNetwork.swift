@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The links between nodes: slow, lossy, repetitive, and cut as the faults please.
 struct SimulatedNetwork {

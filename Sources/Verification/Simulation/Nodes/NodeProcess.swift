@@ -2,11 +2,10 @@ internal import MartletController
 internal import MartletGroups
 internal import MartletModel
 internal import MartletNode
-internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletOperations
 internal import MartletPeerWire
-internal import MartletSessions
 internal import MartletSystemEnvironment
 
 /// One run of a node's process, from recovery to its crash.

@@ -1,5 +1,4 @@
 internal import DequeModule
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEnvironment
 internal import MartletGroups
@@ -8,7 +7,6 @@ internal import MartletModel
 internal import MartletNode
 internal import MartletNodeRuntime
 internal import MartletPeerWire
-internal import MartletSessions
 
 /// The thread of one shard: it decides when the real `ShardRuntime` ticks, runs a turn and reads its
 /// mailbox.

@@ -1,14 +1,12 @@
 internal import MartletController
-internal import MartletEncryption
 internal import MartletEnvironment
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletKeyspace
 internal import MartletModel
 internal import MartletNode
 internal import MartletNodeSettings
 internal import MartletRaftCore
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletSystemEnvironment
 
 /// A shard as recovery has built it from its volume, and what recovery found there.

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletModel
 internal import MartletPeerWire
+internal import MartletStorage
 
 /// The virtual nanoseconds that each unit of work takes.
 ///

@@ -1,12 +1,11 @@
-internal import MartletAdministration
 internal import MartletCacheFront
-internal import MartletCoordinators
 internal import MartletEtcdFront
-internal import MartletHTTP2Wire
+internal import MartletEtcdWire
 internal import MartletKafkaFront
 internal import MartletModel
 internal import MartletNodeRuntime
-internal import MartletSessions
+internal import MartletOperations
+internal import MartletStreams
 
 /// The real etcd and Kafka fronts, with timeouts and buffers scaled down to the size of a run.
 enum SimulatedFronts {

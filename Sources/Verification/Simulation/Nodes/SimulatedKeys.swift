@@ -1,8 +1,6 @@
-internal import MartletBytes
-internal import MartletEncryption
 internal import MartletEnvironment
-internal import MartletJournal
-internal import MartletSegments
+internal import MartletModel
+internal import MartletStorage
 internal import Synchronization
 
 /// The data keys of one node, which outlast its processes.

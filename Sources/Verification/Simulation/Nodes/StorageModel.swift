@@ -1,13 +1,10 @@
 internal import DequeModule
-internal import MartletBytes
 internal import MartletCheckers
-internal import MartletEncryption
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletModel
 internal import MartletNode
 internal import MartletNodeRuntime
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletSystemEnvironment
 
 /// The journal and snapshot threads of one shard.
@@ -74,7 +71,7 @@ final class StorageModel: SimulationComponent, ShardStorage {
         guard !isFaulty || !context.delayRandom.happens(permille: 10) else { return false }
         host.runInBackground(after: options.diskLatency) { [self] in
             mark(.recordsReadFromDisk)
-            let reader = RecordReader(on: node.groupsDisk(on: host.volume), in: "groups")
+            let reader = LocalRecordReader(on: node.groupsDisk(on: host.volume), in: "groups")
             host.mailbox.post(.records(reader.run(read)))
         }
         return true

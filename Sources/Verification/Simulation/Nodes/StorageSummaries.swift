@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
+internal import MartletStorage
 
 // One-line descriptions of storage jobs for verbose runs.
 extension SnapshotJob {

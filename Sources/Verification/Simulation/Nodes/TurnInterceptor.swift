@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
 internal import MartletEnvironment

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletCheckers
+internal import MartletModel
 
 // Users, of one keyspace.
 extension SimulationOptions {

@@ -1,6 +1,6 @@
 internal import MartletController
 internal import MartletGroups
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletStreams
 
 extension SimulationOptions {

@@ -1,7 +1,6 @@
 internal import MartletController
 internal import MartletGroups
-internal import MartletJournal
-internal import MartletSegments
+internal import MartletStorage
 
 extension SimulationOptions {
     /// Enables some of the rarer paths by which records are found, deleted, recovered and rejected.

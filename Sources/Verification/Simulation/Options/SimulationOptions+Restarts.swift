@@ -1,6 +1,6 @@
 internal import MartletGroups
 internal import MartletRaftCore
-internal import MartletSegments
+internal import MartletStorage
 
 // What an operator may change between two starts of a node.
 extension SimulationOptions {

@@ -1,5 +1,5 @@
 internal import MartletController
-internal import MartletTiering
+internal import MartletNodeRuntime
 
 extension SimulationOptions {
     /// A streams run whose topics are tiered to a faulty object store.

@@ -40,7 +40,7 @@ extension SimulationOptions {
     /// than a cluster may take to heal.
     private var slowSnapshotBytesPerSecond: Int {
         let chunks = snapshotChunkBytes < 10_000 ? 32 : 4
-        return chunks * MartletGroups.Limits.snapshotChunkBytes
+        return chunks * ShardLimits.snapshotChunkBytes
             * Int(1_000_000_000 / shard.tickNanoseconds)
     }
 }

@@ -1,8 +1,8 @@
 internal import MartletController
 internal import MartletGroups
-internal import MartletJournal
 internal import MartletKeyspace
 internal import MartletRaftCore
+internal import MartletStorage
 
 extension SimulationOptions {
     /// A short run whose cluster is mostly available, and whose faults are mostly those of storage.

@@ -1,8 +1,8 @@
 internal import MartletController
 public import MartletGroups
-internal import MartletJournal
 internal import MartletKeyspace
 internal import MartletRaftCore
+internal import MartletStorage
 
 /// Everything that a run varies, drawn from its seed, extremes included.
 public struct SimulationOptions: Sendable {

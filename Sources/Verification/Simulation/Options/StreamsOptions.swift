@@ -1,7 +1,6 @@
 internal import MartletController
 internal import MartletGroups
-internal import MartletJournal
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletStreams
 
 /// What a run varies of Kafka's side, by a generator of its own; none without partitions.

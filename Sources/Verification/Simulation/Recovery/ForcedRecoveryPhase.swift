@@ -1,12 +1,9 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNode
 internal import MartletNodeSettings

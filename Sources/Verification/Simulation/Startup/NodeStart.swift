@@ -1,7 +1,7 @@
 internal import MartletCheckers
 internal import MartletNode
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletTelemetry
 
 /// One attempt to start a node with the production `NodeStartup`, and the faults that strike it.
 final class NodeStart: SimulationComponent {

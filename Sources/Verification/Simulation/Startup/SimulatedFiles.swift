@@ -1,7 +1,7 @@
 internal import Glibc
-internal import MartletBytes
 internal import MartletEnvironment
-internal import MartletFiles
+internal import MartletHost
+internal import MartletModel
 internal import MartletSystemEnvironment
 
 /// The files of a machine outside its shards' volumes, and the faults of the calls that reach them.

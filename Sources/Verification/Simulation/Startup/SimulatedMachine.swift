@@ -1,15 +1,12 @@
-internal import MartletEncryption
 internal import MartletEnvironment
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNode
+internal import MartletNodeRuntime
 internal import MartletNodeSettings
 internal import MartletPeerWire
-internal import MartletSegments
+internal import MartletStorage
 internal import MartletSystemEnvironment
-internal import MartletTelemetry
-internal import MartletTransport
 
 /// What a starting node sees of the other nodes and of stopped nodes' disks.
 struct SimulatedMachine: NodeMachine {

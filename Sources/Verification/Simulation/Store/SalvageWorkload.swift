@@ -1,7 +1,5 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletTiering
+internal import MartletModel
+internal import MartletNodeRuntime
 internal import Synchronization
 
 /// The nodes' end of the store, which must be `Sendable` and so cannot reach the event queue.

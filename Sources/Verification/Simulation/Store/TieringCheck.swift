@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletStreams
-internal import MartletTiering
 
 /// Checks that every object that a partition references exists, and in the end that no other does.
 ///

@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Waits for a whole erasure pass on each idle shard, and then searches its disk for compacted values.
 ///

@@ -1,8 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Requires idle nodes to have freed memory and disk space, and to have the right values in their files.

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// Writes a response as JSON while its bytes arrive, and buffers at most one number or string.
 public struct IncrementalTranscoder {

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 // What of protobuf's `descriptor.proto` the schema needs; the tags are its numbers and wire types.
 

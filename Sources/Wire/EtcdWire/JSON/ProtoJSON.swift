@@ -1,5 +1,4 @@
-public import MartletBytes
-internal import MartletJSON
+public import MartletModel
 
 // ProtoJSON: etcd's messages in protobuf's JSON, to and from the bytes of the wire.
 //

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The messages of Protocols/etcd and their fields, for those who write them in JSON.
 ///

@@ -1,5 +1,4 @@
-internal import MartletBytes
-internal import MartletJSON
+internal import MartletModel
 
 /// Reads JSON by a message's fields, and writes it as protobuf.
 struct RequestTranscoder {
@@ -7,7 +6,7 @@ struct RequestTranscoder {
 
     init(_ text: [UInt8]) {
         var options = JSONOptions()
-        options.depthMax = Limits.jsonDepthMax
+        options.depthMax = EtcdWireLimits.jsonDepthMax
         reader = JSONReader(text, options: options)
     }
 
@@ -23,7 +22,8 @@ struct RequestTranscoder {
             switch error.kind {
             case .truncated: throw .truncated
             case .malformed: throw .malformed("\(error.message) at \(error.location) of the JSON")
-            case .tooLarge: throw .tooLarge("JSON nested deeper than \(Limits.jsonDepthMax) levels")
+            case .tooLarge:
+                throw .tooLarge("JSON nested deeper than \(EtcdWireLimits.jsonDepthMax) levels")
             }
         }
     }

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// Writes protobuf's bytes as JSON.
 struct ResponseTranscoder {

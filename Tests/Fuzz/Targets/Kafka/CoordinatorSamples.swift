@@ -1,1 +1,1 @@
-../../../Unit/CoordinatorsTests/CoordinatorSamples.swift
+../../../Unit/StreamsTests/Coordinators/CoordinatorSamples.swift

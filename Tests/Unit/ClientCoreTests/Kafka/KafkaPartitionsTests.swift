@@ -1,7 +1,6 @@
-import MartletBytes
 import MartletCompression
 import MartletKafkaWire
-import MartletRecords
+import MartletModel
 import MartletStreams
 import Testing
 
@@ -58,7 +57,7 @@ struct KafkaPartitionsTests {
 
         func fetch(_ id: KafkaUUID) async throws -> FetchResponse.Partition? {
             try await partitions.fetchBatches(
-                of: TopicPartition("t", 0),
+                of: MartletClientCore.TopicPartition("t", 0),
                 topicID: id,
                 from: 0,
                 committedOnly: true,

@@ -1,4 +1,4 @@
-import MartletBytes
+import MartletModel
 import NIOCore
 import NIOEmbedded
 import Synchronization

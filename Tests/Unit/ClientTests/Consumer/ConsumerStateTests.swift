@@ -1,5 +1,4 @@
-import MartletBytes
-import MartletRecords
+import MartletModel
 import Synchronization
 import Testing
 

@@ -1,6 +1,6 @@
 import MartletClientCore
 import MartletEtcdWire
-import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @testable import MartletClient

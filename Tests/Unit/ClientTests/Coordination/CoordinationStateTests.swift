@@ -1,11 +1,10 @@
-import MartletBytes
-import MartletKeyspaceModel
+import MartletModel
 import MartletResilience
 import Testing
 
 @testable import MartletClient
-@testable import MartletCoordination
 @testable import MartletClientCore
+@testable import MartletCoordination
 
 /// The client's decisions, without a server.
 struct CoordinationStateTests {

@@ -1,6 +1,6 @@
-import MartletBytes
 import MartletClientCore
 import MartletKafkaWire
+import MartletModel
 import MartletTesting
 import Synchronization
 import Testing

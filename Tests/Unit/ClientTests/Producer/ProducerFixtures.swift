@@ -1,9 +1,7 @@
-import MartletBytes
 import MartletClientCore
 import MartletCompression
 import MartletKafkaWire
 import MartletModel
-import MartletRecords
 import Testing
 
 @testable import MartletClient

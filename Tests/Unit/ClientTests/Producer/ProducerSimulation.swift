@@ -1,7 +1,6 @@
-import MartletBytes
 import MartletClientCore
 import MartletKafkaWire
-import MartletRecords
+import MartletModel
 import NIOCore
 import Testing
 

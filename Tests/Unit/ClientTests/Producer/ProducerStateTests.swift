@@ -1,5 +1,5 @@
+import MartletCheckers
 import MartletKafkaWire
-import MartletTestSupport
 import NIOCore
 import Synchronization
 import Testing

@@ -1,7 +1,5 @@
 import Logging
-import MartletBytes
 import MartletModel
-import MartletRecords
 import ServiceLifecycle
 import Testing
 

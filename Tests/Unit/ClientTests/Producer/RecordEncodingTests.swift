@@ -1,7 +1,5 @@
-import MartletBytes
 import MartletClientCore
 import MartletModel
-import MartletRecords
 import Testing
 
 @testable import MartletClient

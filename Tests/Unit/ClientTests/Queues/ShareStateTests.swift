@@ -1,6 +1,5 @@
-import MartletBytes
 import MartletKafkaWire
-import MartletRecords
+import MartletModel
 import Testing
 
 @testable import MartletClient

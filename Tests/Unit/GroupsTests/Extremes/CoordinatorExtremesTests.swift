@@ -1,7 +1,6 @@
-import MartletBytes
-import MartletCoordinators
 import MartletGroups
 import MartletModel
+import MartletStreams
 import Testing
 
 /// Clients' requests reach the group, transaction and share coordinators, whose commands must all decode.

@@ -1,4 +1,4 @@
-import MartletBytes
+import MartletModel
 
 @testable import MartletRaftCore
 

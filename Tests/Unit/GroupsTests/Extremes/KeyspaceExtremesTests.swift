@@ -1,8 +1,5 @@
-import MartletAccess
-import MartletBytes
 import MartletGroups
 import MartletKeyspace
-import MartletKeyspaceModel
 import MartletModel
 import Testing
 

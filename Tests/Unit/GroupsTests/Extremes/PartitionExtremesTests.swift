@@ -1,11 +1,9 @@
-import MartletBytes
 import MartletModel
-import MartletReplication
 import MartletSystemEnvironment
 import Testing
 
-@testable import MartletPartitionService
-@testable import MartletSegments
+@testable import MartletGroups
+@testable import MartletStorage
 @testable import MartletStreams
 
 @Suite struct PartitionExtremesTests {
@@ -59,7 +57,7 @@ import Testing
     }
 
     @Test func deletedTransactionsDoNotCountAgainstASnapshot() throws {
-        let count = Int64(MartletStreams.Limits.transactionsAbortedMax) + 1
+        let count = Int64(StreamLimits.transactionsAbortedMax) + 1
         var partition = Partition()
         for number in 0..<count {
             let offsets = Offset(2 * number)...Offset(2 * number + 1)

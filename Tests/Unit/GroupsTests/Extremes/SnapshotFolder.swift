@@ -1,7 +1,6 @@
 import Foundation
-import MartletBytes
-import MartletJournal
 import MartletModel
+import MartletStorage
 import MartletSystemEnvironment
 
 @testable import MartletGroups

@@ -1,13 +1,12 @@
-import MartletNodeSettings
-import MartletBytes
 import MartletClientCore
 import MartletModel
+import MartletNodeSettings
 import MartletStreams
 import Testing
 
 @testable import Martlet
 @testable import MartletCLISupport
-@testable import MartletStreamCommands
+@testable import MartletServiceCommands
 
 struct RecordFormatTests {
     @Test(arguments: [

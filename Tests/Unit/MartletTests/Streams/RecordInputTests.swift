@@ -1,11 +1,11 @@
-import MartletBytes
 import MartletClientCore
+import MartletModel
 import MartletNodeSettings
 import Testing
 
 @testable import Martlet
 @testable import MartletCLISupport
-@testable import MartletStreamCommands
+@testable import MartletServiceCommands
 
 struct RecordInputTests {
     private static func split(_ bytes: [UInt8], chunk: Int, isRaw: Bool = false) throws -> [[UInt8]]

@@ -1,7 +1,6 @@
-import MartletBytes
+import MartletCheckers
 import MartletModel
 import MartletStreams
-import MartletTestSupport
 import Testing
 
 /// Replicas that compact when they like, against a list of all records.

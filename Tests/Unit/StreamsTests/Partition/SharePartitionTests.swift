@@ -1,7 +1,6 @@
-import MartletBytes
+import MartletCheckers
 import MartletModel
 import MartletStreams
-import MartletTestSupport
 import Testing
 
 /// A share group's progress against a model that keeps one state per offset.

@@ -2,7 +2,7 @@ internal import MartletEnvironment
 internal import MartletKeyspace
 internal import MartletModel
 internal import MartletRaftCore
-internal import MartletValueFiles
+internal import MartletStorage
 
 /// One survivor's replica of a group, which may be empty.
 struct GroupCopy: Sendable {

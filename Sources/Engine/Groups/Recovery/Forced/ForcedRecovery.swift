@@ -1,15 +1,10 @@
-internal import MartletBytes
-internal import MartletControlPlane
 public import MartletController
-internal import MartletCoordinators
 internal import MartletEnvironment
 internal import MartletKeyspace
 public import MartletModel
-internal import MartletPartitionService
 internal import MartletRaftCore
-internal import MartletReplication
+internal import MartletStorage
 internal import MartletStreams
-internal import MartletValueFiles
 
 /// Why a node's data cannot become a cluster.
 public enum ForcedRecoveryError: Error, Sendable, Equatable, CustomStringConvertible {

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletModel
 internal import MartletRaftCore
-internal import MartletSegments
+internal import MartletStorage
 
 // What a replica's whole log says, including the entries that are not known to be committed.
 extension RecoveredReplica {

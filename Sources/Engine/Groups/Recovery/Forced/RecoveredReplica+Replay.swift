@@ -1,10 +1,7 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletEnvironment
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletPartitionService
 internal import MartletRaftCore
 internal import MartletStreams
 

@@ -1,8 +1,6 @@
-internal import MartletBytes
-internal import MartletJournal
 public import MartletModel
 internal import MartletRaftCore
-internal import MartletValueFiles
+internal import MartletStorage
 
 /// Runs jobs on the storage of a stopped node.
 public protocol SurvivorStorage {

@@ -1,10 +1,8 @@
-public import MartletBytes
-public import MartletControlPlane
 public import MartletEnvironment
 public import MartletKeyspace
 public import MartletModel
 internal import MartletRaftCore
-public import MartletValueFiles
+public import MartletStorage
 
 /// What one stopped node has on its disk.
 public struct Survivor: Sendable {

@@ -1,6 +1,6 @@
 public import MartletModel
 internal import MartletRaftCore
-internal import MartletSegments
+internal import MartletStorage
 
 /// What reading all of the survivors' segments and values has found.
 public struct RecordSurvey: Sendable {

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletValueFiles
+internal import MartletStorage
 internal import Synchronization
 
 /// Reads one keyspace's values from the first survivor whose snapshot has them intact.
@@ -66,7 +65,10 @@ final class SurvivorValues: ValueSource {
             guard let layout = history.valueLayout else { continue }
             var cursor: SnapshotCursor? = SnapshotCursor()
             while let start = cursor {
-                let page = history.indexRecords(from: start, limit: Limits.snapshotRecordsPerChunk)
+                let page = history.indexRecords(
+                    from: start,
+                    limit: ShardLimits.snapshotRecordsPerChunk
+                )
                 for version in page.records { check(version, of: layout, into: &finding) }
                 cursor = page.next
             }

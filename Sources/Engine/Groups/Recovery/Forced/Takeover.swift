@@ -1,7 +1,6 @@
-internal import MartletBytes
-internal import MartletJournal
 internal import MartletModel
 internal import MartletRaftCore
+internal import MartletStorage
 
 /// The writes that make the recovering node the only voter of one group, with the best copy's data.
 ///

@@ -1,7 +1,6 @@
-public import MartletBytes
 public import MartletController
+internal import MartletFormats
 public import MartletModel
-internal import MartletRESPWire
 
 /// The durable keys' share of `SCAN`, `KEYS`, `DBSIZE` or a flush; it is not isolated from writes.
 ///

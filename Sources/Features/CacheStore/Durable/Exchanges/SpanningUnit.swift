@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletController
+internal import MartletFormats
 public import MartletModel
-internal import MartletRESPWire
 
 /// Executes a unit whose operations are in several partitions of a prefix, atomically.
 ///

@@ -1,7 +1,6 @@
-internal import MartletBytes
+internal import MartletFormats
 internal import MartletKeyspace
 internal import MartletModel
-internal import MartletRESPWire
 
 /// The keys of one partition, for the units that a round executes.
 final class DurableScope: KeyScope {

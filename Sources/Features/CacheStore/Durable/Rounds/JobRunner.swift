@@ -1,7 +1,6 @@
-internal import MartletBytes
-internal import MartletCacheScripts
 internal import MartletController
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// Executes the jobs of a `PartitionRound`, each unit wholly or not at all.
 struct JobRunner {

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKeyspace
+internal import MartletModel
 
 /// Lists, counts and deletes the saved keys of a partition by their positions.
 struct KeyListing {

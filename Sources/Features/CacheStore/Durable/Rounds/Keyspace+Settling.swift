@@ -1,7 +1,6 @@
-public import MartletBytes
+internal import MartletFormats
 public import MartletKeyspace
-internal import MartletKeyspaceWire
-internal import MartletModel
+public import MartletModel
 
 // A backup settles the transactions that its cut has found in progress, because a restore brings the
 // partitions back one by one, and each could settle with another that is not restored yet.

@@ -1,5 +1,3 @@
-internal import MartletBytes
-public import MartletCacheScripts
 public import MartletController
 public import MartletKeyspace
 public import MartletModel

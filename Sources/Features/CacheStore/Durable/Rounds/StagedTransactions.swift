@@ -1,6 +1,5 @@
-internal import MartletBytes
+internal import MartletFormats
 internal import MartletKeyspace
-internal import MartletKeyspaceWire
 internal import MartletModel
 
 /// A partition's record of a transaction that spans partitions.

@@ -1,6 +1,6 @@
-internal import MartletBytes
+internal import MartletFormats
 internal import MartletKeyspace
-internal import MartletRESPWire
+internal import MartletModel
 
 /// Executes `GET`, `MGET` and a plain `SET` directly on the rows, where their keys need no special care.
 struct StringShortcuts {

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletController
 internal import MartletKeyspace
+internal import MartletModel
 
 /// Lends a partition's keys to a scratch store, so that the cache's commands work on them, and saves the changes.
 final class DurableKeys {

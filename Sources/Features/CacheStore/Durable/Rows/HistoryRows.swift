@@ -1,6 +1,5 @@
-public import MartletBytes
 internal import MartletKeyspace
-internal import MartletModel
+public import MartletModel
 
 /// What a mirror can learn of a partition's past, although no former revision can be read (docs/design/durable.md).
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// What a durable key has beside its string; a string that never had an expiry has none.
 ///

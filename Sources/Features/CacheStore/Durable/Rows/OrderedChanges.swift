@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKeyspace
+internal import MartletModel
 
 /// A private copy of a partition's rows, in which a round's changes can be counted and found by rank.
 ///

@@ -1,4 +1,4 @@
-internal import MartletBytes
+internal import MartletModel
 
 /// The first byte of a row's key; the rows are a stored format, which docs/design/durable.md describes.
 ///

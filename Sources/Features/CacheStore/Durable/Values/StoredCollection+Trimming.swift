@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKeyspace
+internal import MartletModel
 
 extension StoredCollection {
     /// Fewer elements are always removed one by one.

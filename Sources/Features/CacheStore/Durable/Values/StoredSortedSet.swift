@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKeyspace
+internal import MartletModel
 
 /// A sorted set with two rows for each member: its score by name, and an empty one by score and name.
 final class StoredSortedSet: StoredTable, ScoredSet {

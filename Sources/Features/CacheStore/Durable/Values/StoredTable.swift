@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKeyspace
+internal import MartletModel
 
 /// A hash or set with a row for each element, in the order of their names' checksums, which are its cursors.
 class StoredTable: StoredCollection, ElementTable {

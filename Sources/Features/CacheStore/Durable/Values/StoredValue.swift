@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKeyspace
+internal import MartletModel
 
 /// The value of a durable key while a unit works on it; it reads only the rows that commands ask for.
 class StoredValue {

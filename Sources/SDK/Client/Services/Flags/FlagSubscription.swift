@@ -6,9 +6,9 @@ internal import Foundation
 internal import CoreMetrics
 internal import Logging
 internal import MartletClientCore
-public import MartletFlagModel
-internal import MartletJSON
+internal import MartletModel
 internal import MartletResilience
+public import MartletServiceModel
 public import ServiceLifecycle
 internal import Synchronization
 

@@ -1,5 +1,5 @@
-@_exported public import MartletFlagModel
 internal import MartletResilience
+@_exported public import MartletServiceModel
 
 extension ServicesClient {
     /// The feature flags of the caller's tenant.

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 
 extension StreamsAdmin {
     /// The number that matches every resource type, pattern type, operation or permission in a filter.

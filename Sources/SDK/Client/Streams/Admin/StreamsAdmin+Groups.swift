@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// A consumer group's state and members.
 public struct GroupDescription: Sendable, Hashable {

@@ -1,7 +1,7 @@
 internal import Logging
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// Manages topics, consumer groups and ACLs.
 ///

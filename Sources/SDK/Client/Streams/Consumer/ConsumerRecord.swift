@@ -1,6 +1,4 @@
-internal import MartletBytes
-internal import MartletModel
-package import MartletRecords
+package import MartletModel
 
 /// A record that was read from a partition.
 ///

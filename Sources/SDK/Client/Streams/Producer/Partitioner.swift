@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletClientCore
+internal import MartletModel
 
 /// How a record's key selects its partition.
 ///

@@ -1,5 +1,5 @@
+internal import MartletModel
 public import MartletResilience
-internal import MartletRecords
 
 /// How a producer batches, buffers and retries.
 ///

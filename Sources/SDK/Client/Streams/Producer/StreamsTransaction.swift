@@ -1,5 +1,5 @@
 package import MartletClientCore
-package import MartletRecords
+package import MartletModel
 internal import Synchronization
 
 /// An open transaction, whose records and offsets become visible together or not at all.

@@ -2,7 +2,6 @@ internal import MartletClientCore
 internal import MartletCompression
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletRecords
 
 /// The records that a ShareFetch response has acquired.
 struct ShareFetchResult: Sendable {

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletResilience
 
 /// Looks up the names and leaders of a share consumer's partitions whenever one is missing.

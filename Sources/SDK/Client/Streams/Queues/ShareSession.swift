@@ -1,7 +1,7 @@
 internal import Logging
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletResilience
 
 /// Fetches from and acknowledges to one broker, in a share session that has one request at a time.

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletCryptography
 internal import MartletKafkaWire
-internal import MartletSASLWire
+internal import MartletModel
 internal import NIOCore
 internal import Synchronization
 

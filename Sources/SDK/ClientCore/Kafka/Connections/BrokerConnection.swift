@@ -1,5 +1,5 @@
 public import MartletKafkaWire
-internal import MartletBytes
+internal import MartletModel
 internal import NIOCore
 internal import Synchronization
 

@@ -1,5 +1,5 @@
 public import MartletKafkaWire
-internal import MartletBytes
+internal import MartletModel
 internal import MartletResilience
 
 /// Connections to the nodes of a cluster, opened as they are needed.

@@ -1,5 +1,5 @@
-public import MartletBytes
 public import MartletKafkaWire
+public import MartletModel
 
 extension KafkaMessage {
     /// Encodes a request with its size and header; records are not copied.

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKafkaWire
+internal import MartletModel
 internal import NIOCore
 
 /// One connection's requests, on its event loop; a broker responds to them in order.

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// The offset at which a group resumes in a partition.
 public struct CommittedOffset: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// A consumer group of either protocol, as administrators see it.
 public struct DescribedGroup: Sendable, Equatable {

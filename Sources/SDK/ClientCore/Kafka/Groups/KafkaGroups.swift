@@ -1,5 +1,5 @@
-public import MartletBytes
 public import MartletKafkaWire
+public import MartletModel
 
 /// Lists, describes and deletes consumer groups, and reads and commits their offsets.
 public struct KafkaGroups: Sendable {

@@ -1,7 +1,5 @@
 public import MartletKafkaWire
-public import MartletRecords
-internal import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 /// The committed data batches that one fetch returned for a partition, ready for a ``PartitionImporter``.
 public struct CommittedBatches: Sendable {

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletKafkaWire
-internal import MartletRecords
+internal import MartletModel
 internal import MartletResilience
 
 /// Sends import commands to a partition's leader, as Produce requests.

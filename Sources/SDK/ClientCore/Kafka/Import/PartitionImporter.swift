@@ -1,8 +1,6 @@
-public import MartletRecords
 internal import DequeModule
-internal import MartletBytes
 internal import MartletKafkaWire
-internal import MartletModel
+public import MartletModel
 internal import MartletResilience
 
 /// Appends another log's batches at their original offsets to a partition of a Martlet topic.

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 extension ByteSlice {
     /// The partition that Kafka's Java client selects for this key; `count` must be positive.

@@ -1,7 +1,5 @@
 public import MartletKafkaWire
-public import MartletRecords
-internal import MartletBytes
-internal import MartletModel
+public import MartletModel
 
 /// The record batches that a fetch returned for one partition and that a consumer may see.
 ///

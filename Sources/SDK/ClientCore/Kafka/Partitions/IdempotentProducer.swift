@@ -1,7 +1,5 @@
-internal import MartletBytes
 internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletRecords
 internal import MartletResilience
 
 /// Writes single records exactly once, for callers that need no batching.

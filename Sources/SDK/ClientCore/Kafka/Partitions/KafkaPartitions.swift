@@ -1,6 +1,5 @@
 public import MartletKafkaWire
-public import MartletRecords
-internal import MartletBytes
+public import MartletModel
 
 /// Reads offsets and records from the partitions' leaders, and deletes records.
 ///

@@ -1,4 +1,4 @@
-public import MartletBytes
+public import MartletModel
 
 /// A record that is to be written.
 public struct ProducedRecord: Sendable {

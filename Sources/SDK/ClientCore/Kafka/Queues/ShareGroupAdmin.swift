@@ -1,5 +1,5 @@
-public import MartletBytes
 internal import MartletKafkaWire
+public import MartletModel
 
 /// Lists, describes, resets, configures and deletes share groups (KIP-932).
 public struct ShareGroupAdmin: Sendable {

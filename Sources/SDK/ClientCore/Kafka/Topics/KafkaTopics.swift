@@ -1,6 +1,5 @@
 public import MartletKafkaWire
-internal import MartletBytes
-internal import MartletRecords
+internal import MartletModel
 
 /// Describes, creates, grows, promotes and deletes topics.
 public struct KafkaTopics: Sendable {

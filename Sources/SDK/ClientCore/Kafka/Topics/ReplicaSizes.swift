@@ -1,5 +1,5 @@
 public import MartletKafkaWire
-internal import MartletBytes
+internal import MartletModel
 
 /// The bytes of records on the brokers' disks, which excludes those that are only in an object store.
 public struct StoredSize: Sendable, Equatable {

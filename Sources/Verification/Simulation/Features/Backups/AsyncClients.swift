@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletKafkaWire
+internal import MartletModel
 
 // The simulated client libraries, for workloads that are written as tasks.
 

@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletObjectStorage
+internal import MartletModel
+internal import MartletRemote
 
 /// The nodes' backup store, which is slow, has outages, loses requests and responses, and applies
 /// writes long after it reported their failure.

@@ -1,9 +1,8 @@
 internal import MartletBackup
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEnvironment
-internal import MartletJSON
-internal import MartletUserInput
+internal import MartletHost
+internal import MartletModel
 
 /// Follows the backups through the store's requests: checks the contents of each that is reported
 /// complete (B1, B4), and that no deletion damages one that must be kept (B2).

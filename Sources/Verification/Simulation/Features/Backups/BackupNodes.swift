@@ -1,8 +1,7 @@
 internal import MartletBackup
-internal import MartletBackupService
 internal import MartletEnvironment
-internal import MartletSessions
-internal import MartletTelemetry
+internal import MartletNodeRuntime
+internal import MartletServices
 
 /// Runs each process's `BackupJobs` as a node does, and carries an operator's requests to them.
 final class BackupNodes: SimulationComponent {

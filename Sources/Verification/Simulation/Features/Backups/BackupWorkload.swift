@@ -1,14 +1,13 @@
 internal import MartletBackup
-internal import MartletBackupService
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKafkaWire
-internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletRaftCore
-internal import MartletSessions
+internal import MartletServices
 
 /// Takes, expires, deletes and restores backups on the nodes, while applications write.
 ///

@@ -1,15 +1,13 @@
-internal import MartletBytes
 internal import MartletCacheFront
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
+internal import MartletFormats
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletRESPWire
-internal import MartletSessions
-internal import MartletSystemKeyspaces
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// Transfers between accounts in several partitions of a durable prefix, whose balances add up to zero.
 final class Bank: SimulationComponent {

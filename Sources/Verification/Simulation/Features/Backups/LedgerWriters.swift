@@ -1,9 +1,6 @@
-internal import MartletBytes
-internal import MartletCoordinators
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletKafkaWire
-internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletStreams
 

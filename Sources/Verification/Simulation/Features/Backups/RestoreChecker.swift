@@ -1,10 +1,7 @@
-internal import MartletBytes
 internal import MartletCheckers
-internal import MartletCoordinators
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletKafkaWire
-internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletStreams
 

@@ -1,12 +1,10 @@
 internal import MartletBackup
-internal import MartletBackupService
-internal import MartletBytes
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletServices
 
 /// Restores backups one after another, and resumes or repeats each restore until it succeeds.
 final class RestoreOperator: SimulationComponent {

@@ -1,9 +1,7 @@
 internal import FoundationEssentials
 internal import MartletBackup
-internal import MartletBytes
 internal import MartletController
-internal import MartletKeyspaceModel
-internal import MartletKeyspaceWire
+internal import MartletFormats
 internal import MartletModel
 internal import MartletStreams
 

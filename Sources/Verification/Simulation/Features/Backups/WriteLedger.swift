@@ -1,5 +1,5 @@
-internal import MartletBytes
 internal import MartletCheckers
+internal import MartletModel
 
 /// What the writers of a backups run have sent and been told, which decides what a backup must hold.
 final class WriteLedger {

@@ -1,12 +1,11 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
-internal import MartletNodeClient
-internal import MartletRESPWire
-internal import MartletSessions
+internal import MartletFormats
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// How a cache key is kept; its raw value is the name of the mode, and the prefix of its keys.
 enum CacheMode: String, CaseIterable {

@@ -1,14 +1,12 @@
 internal import HTTPTypes
-internal import MartletBytes
 internal import MartletCacheFront
 internal import MartletCacheStore
 internal import MartletCheckers
 internal import MartletController
 internal import MartletGroups
-internal import MartletJSON
 internal import MartletModel
-internal import MartletSessions
-internal import MartletSystemKeyspaces
+internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// Runs the cache on every node, while nodes stop, lose their leases and return, and prefixes change.
 ///

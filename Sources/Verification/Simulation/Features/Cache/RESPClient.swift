@@ -1,5 +1,5 @@
-internal import MartletBytes
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// A Redis client that sends one command or pipeline at a time, and moves to another node after a failure.
 final class RESPClient: SimulationComponent {

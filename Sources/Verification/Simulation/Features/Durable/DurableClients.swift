@@ -1,7 +1,7 @@
-internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletCheckers
-internal import MartletRESPWire
+internal import MartletFormats
+internal import MartletModel
 
 /// Redis clients on a durable prefix, which act in bursts so that their units conflict.
 ///

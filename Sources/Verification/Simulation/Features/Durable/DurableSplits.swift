@@ -1,6 +1,6 @@
 internal import HTTPTypes
 internal import MartletCacheFront
-internal import MartletJSON
+internal import MartletModel
 
 /// Splits and merges a durable prefix through the admin API, while its clients run and its nodes fail.
 final class DurableSplits: SimulationComponent {

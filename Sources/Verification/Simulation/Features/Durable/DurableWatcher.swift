@@ -1,5 +1,5 @@
 internal import MartletCheckers
-internal import MartletRESPWire
+internal import MartletFormats
 
 /// A client that watches keys which nobody else writes, so no election, move or split may abort its `EXEC`.
 final class DurableWatcher: SimulationComponent {

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletCacheFront
 internal import MartletCacheStore
 internal import MartletCheckers
@@ -7,11 +6,10 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletRaftCore
-internal import MartletSessions
-internal import MartletSystemKeyspaces
 
 /// Runs a durable prefix whose partitions move and lose their leaders and coordinators during commits.
 ///

@@ -1,9 +1,8 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Fills a keyspace as a mirror that keeps its source's revisions does, and promotes it after the faults.
 ///

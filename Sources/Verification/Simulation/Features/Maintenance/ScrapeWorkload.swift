@@ -1,10 +1,8 @@
 internal import MartletCheckers
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeRuntime
-internal import MartletSessions
 
 /// Reads the metrics and the health of nodes, which sample every replica while it changes.
 ///

@@ -1,6 +1,6 @@
 internal import MartletGroups
 internal import MartletRaftCore
-internal import MartletSegments
+internal import MartletStorage
 
 extension SimulationOptions {
     /// A streams run in which operators work on the cluster; those of odd seeds are tiered.

@@ -3,10 +3,9 @@ internal import MartletCheckers
 internal import MartletClientCore
 internal import MartletController
 internal import MartletEtcdWire
-internal import MartletJSON
-internal import MartletKeyspaceModel
-internal import MartletSchemaRegistry
-internal import MartletSystemKeyspaces
+internal import MartletModel
+internal import MartletOperations
+internal import MartletServices
 
 /// Changes and reads the schema registry through several nodes at once, while its keyspace is compacted.
 ///

@@ -1,6 +1,6 @@
 internal import HTTPTypes
 internal import MartletCheckers
-internal import MartletJSON
+internal import MartletModel
 
 extension SubjectChecker.Schema {
     /// Avro promotes each of these to the later ones.

@@ -1,8 +1,5 @@
-internal import MartletAccess
-internal import MartletBytes
 internal import MartletEtcdWire
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Creates users and roles in the default keyspace, enables authentication, and keeps changing

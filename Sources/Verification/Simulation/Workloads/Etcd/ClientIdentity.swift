@@ -1,5 +1,5 @@
 internal import MartletCheckers
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The user that a client calls as, in runs with authentication.
 struct ClientIdentity {

@@ -1,8 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Runs the clients of keys, transactions, leases and locks, and records their history.

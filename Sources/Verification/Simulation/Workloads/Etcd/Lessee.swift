@@ -1,5 +1,5 @@
 internal import MartletCheckers
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The leases of one client.
 ///

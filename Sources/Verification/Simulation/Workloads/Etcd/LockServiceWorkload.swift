@@ -1,8 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEtcdWire
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Clients that compete for one lock or election, abandon calls and retry them on other nodes.

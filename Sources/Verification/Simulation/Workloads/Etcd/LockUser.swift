@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletCheckers
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// A client's use of the one lock of its keyspace.
 ///

@@ -1,7 +1,5 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEtcdWire
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Writes, deletes and reverts the keys of one prefix, without waiting for earlier calls.

@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletCheckers
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Generates the requests of one client from what its earlier responses told it.
 struct SimulatedClient {

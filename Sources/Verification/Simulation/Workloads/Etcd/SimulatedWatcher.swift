@@ -1,6 +1,5 @@
-internal import MartletBytes
 internal import MartletCheckers
-internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// One watcher: follows some keys, and resumes on another node when it is cut off.
 struct SimulatedWatcher {

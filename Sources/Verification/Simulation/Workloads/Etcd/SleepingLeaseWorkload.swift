@@ -1,9 +1,7 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Grants a long lease once the clients have stopped, and cuts the power while its keyspace sleeps.

@@ -1,9 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Runs watchers that stall, request progress and move between nodes, and checks what they receive.

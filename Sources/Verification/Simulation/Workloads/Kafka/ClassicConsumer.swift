@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// A member of the classic protocol in the group of `ConsumerMember`, whose arrival migrates it (KIP-848).
 ///

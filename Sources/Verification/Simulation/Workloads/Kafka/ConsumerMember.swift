@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletCheckers
-internal import MartletCoordinators
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletStreams
 
 /// A member of a group of the consumer protocol (KIP-848): one request after the other says what it
 /// holds and hears what it may, and it commits how far it has come.

@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletKafkaWire
+internal import MartletModel
 
 /// A member of the run's one group: joins, is given partitions, and commits how far it has come.
 struct GroupMember: StreamsClient {

@@ -1,4 +1,3 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletKafkaWire
 internal import MartletModel

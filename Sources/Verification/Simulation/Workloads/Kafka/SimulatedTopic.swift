@@ -1,6 +1,5 @@
-internal import MartletBytes
-internal import MartletCoordinatorService
 internal import MartletModel
+internal import MartletNodeRuntime
 internal import MartletStreams
 
 /// The topics of a run, and the records that clients write to them.

@@ -1,8 +1,7 @@
-internal import MartletBytes
 internal import MartletCheckers
-internal import MartletCoordinators
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletStreams
 
 /// A Kafka application.
 ///

@@ -1,7 +1,6 @@
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Raises alarms, and disarms them together with those that a full keyspace raises by itself.

@@ -2,7 +2,6 @@ internal import MartletCheckers
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Adds, promotes and removes members without waiting for earlier changes to finish.

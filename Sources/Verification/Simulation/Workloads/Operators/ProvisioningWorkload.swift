@@ -1,10 +1,7 @@
-internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletCryptography
 internal import MartletEtcdWire
 internal import MartletKafkaWire
-internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletStreams
 

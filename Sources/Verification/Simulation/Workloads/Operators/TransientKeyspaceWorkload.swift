@@ -1,10 +1,8 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Creates, writes, reads, drops and restores keyspaces, and checks that they stay whole and isolated.

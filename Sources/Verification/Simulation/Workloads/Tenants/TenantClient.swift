@@ -1,14 +1,10 @@
-internal import MartletBytes
 internal import MartletCheckers
 internal import MartletController
-internal import MartletCoordinators
 internal import MartletCryptography
 internal import MartletEtcdWire
-internal import MartletHTTP2Wire
 internal import MartletKafkaWire
-internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletSessions
+internal import MartletNodeRuntime
 internal import MartletStreams
 
 /// A user that puts, reads and watches a key, and produces to and fetches from a topic.

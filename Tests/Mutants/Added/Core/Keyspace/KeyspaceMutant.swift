@@ -1,5 +1,3 @@
-internal import MartletAccess
-internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Bugs planted for the tests to find; no other build contains them.

@@ -1,13 +1,11 @@
-public import MartletBytes
 internal import MartletController
-public import MartletCoordinators
 public import MartletEtcdFront
 public import MartletGroups
-public import MartletJournal
 public import MartletKafkaFront
 public import MartletKeyspace
+public import MartletModel
 public import MartletRaftCore
-internal import MartletSegments
+public import MartletStorage
 public import MartletStreams
 
 /// A bug planted in one of the modules; each must be found, or the simulation proves little.

@@ -1,9 +1,8 @@
 internal import CoreMetrics
 internal import Logging
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
-internal import MartletRecords
+internal import MartletModel
 
 /// Resolves the positions of the partitions that one broker leads, and fetches their records.
 ///

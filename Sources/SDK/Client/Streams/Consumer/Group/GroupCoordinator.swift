@@ -1,6 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 internal import Synchronization
 
 /// The connection to a group's coordinator, which follows it from broker to broker.

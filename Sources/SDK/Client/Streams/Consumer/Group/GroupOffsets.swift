@@ -1,8 +1,8 @@
 internal import CoreMetrics
 internal import Logging
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletResilience
 
 /// Loads and commits the offsets of a consumer's group.

@@ -1,7 +1,7 @@
 internal import Logging
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletResilience
 
 /// Keeps a member's session alive while its application makes progress (KIP-62).

@@ -1,8 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletCompression
 internal import MartletModel
-internal import MartletRecords
 internal import Synchronization
 
 /// The records that the application is working through, and how far it has come.

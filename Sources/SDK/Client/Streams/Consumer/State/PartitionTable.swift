@@ -1,7 +1,7 @@
 internal import DequeModule
 internal import MartletClientCore
 internal import MartletKafkaWire
-internal import MartletRecords
+internal import MartletModel
 
 /// A partition's offset in one epoch of its position.
 struct PartitionOffset: Sendable, Equatable {

@@ -1,7 +1,7 @@
 internal import DequeModule
 internal import MartletClientCore
 internal import MartletKafkaWire
-internal import MartletRecords
+internal import MartletModel
 internal import NIOCore
 
 /// How one record is added to a batch.

@@ -1,7 +1,6 @@
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletCompression
-internal import MartletRecords
+internal import MartletModel
 
 /// The producer ID and epoch under which a broker deduplicates batches.
 struct ProducerIdentity: Sendable, Equatable {

@@ -1,6 +1,6 @@
 internal import DequeModule
 internal import MartletClientCore
-internal import MartletRecords
+internal import MartletModel
 internal import NIOCore
 
 /// One partition's unacknowledged batches and sequence numbers, without I/O.

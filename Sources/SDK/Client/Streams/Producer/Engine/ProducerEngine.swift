@@ -1,9 +1,8 @@
 internal import CoreMetrics
 internal import Logging
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
-internal import MartletRecords
+internal import MartletModel
 internal import MartletResilience
 internal import NIOCore
 internal import NIOPosix

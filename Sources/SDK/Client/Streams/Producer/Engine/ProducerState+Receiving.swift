@@ -1,7 +1,7 @@
 internal import DequeModule
-internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletModel
 internal import NIOCore
 
 extension ProducerState {

@@ -1,0 +1,45 @@
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletRemote
+internal import Synchronization
+
+/// Counts a stream against its tenant's share of the xDS server's memory, until it is released.
+///
+/// A stream keeps the names that it subscribes to, so it counts for its largest request.
+final class StreamMemory: Sendable {
+    private static let exhausted = GRPCStatus(
+        .resourceExhausted,
+        "the tenant's xDS streams have used up their share of this node's memory"
+    )
+
+    private let budget: SharedBudget
+    private let holder: BudgetHolder
+    private let bytes = Mutex((current: 0, largest: 0))
+
+    init(in budget: SharedBudget, for holder: BudgetHolder) throws {
+        guard budget.reserve(XDSServerLimits.streamBytes, for: holder) else { throw Self.exhausted }
+        self.budget = budget
+        self.holder = holder
+    }
+
+    deinit { budget.add(-XDSServerLimits.streamBytes - bytes.withLock { $0.largest }, for: holder) }
+
+    /// Throws if a large request outgrows the share; small ones, such as acknowledgements, always fit.
+    func nextMessage(of request: GRPCRequest) async throws -> ByteSlice? {
+        bytes.withLock { $0.current = 0 }
+        return try await request.nextMessage { [self] count in
+            let size = bytes.withLock { bytes in
+                bytes.current += count
+                guard bytes.current > bytes.largest else { return 0 }
+                budget.add(bytes.current - bytes.largest, for: holder)
+                bytes.largest = bytes.current
+                return bytes.current
+            }
+            if size > XDSServerLimits.streamBytes, budget.available(to: holder) < 0 {
+                throw Self.exhausted
+            }
+        }
+    }
+}

@@ -1,0 +1,96 @@
+public import MartletController
+internal import MartletEnvironment
+public import MartletNodeRuntime
+internal import NIOCore
+internal import Synchronization
+
+/// What one request holds of the port's budgets, until its response has been sent.
+public final class HTTPExchange: Sendable {
+    typealias Socket = (channel: any Channel, pool: ConnectionPool<BudgetHolder>)
+
+    private static let retryInterval = Duration.milliseconds(20)
+
+    private let socket: Socket?
+    private let memory: SharedBudget
+    private let holder = Mutex(BudgetHolder.unauthenticated)
+    private let leases = Mutex<[BudgetLease]>([])
+
+    init(on socket: Socket?, memory: SharedBudget) {
+        self.socket = socket
+        self.memory = memory
+    }
+
+    /// Charges the connection, and the memory that is reserved from now on, to `owner`.
+    public func attribute(to owner: BudgetHolder) {
+        holder.withLock { $0 = owner }
+        if let socket { socket.pool.noteUse(of: socket.channel, by: owner) }
+    }
+
+    /// Runs `body` on Swift's shared threads, where long work does not delay the connection's shard.
+    public func offEventLoop<Value>(
+        if isNeeded: Bool = true,
+        _ body: () async throws -> Value
+    ) async rethrows -> Value {
+        guard isNeeded, socket != nil else { return try await body() }
+        return try await withTaskExecutorPreference(globalConcurrentExecutor) { try await body() }
+    }
+
+    /// Reserves memory for as long as the result is kept; nil if the holder gets no room in time.
+    public func reserve(_ byteCount: Int, within limit: Duration) async -> BudgetLease? {
+        let (deadline, holder) = (Runtime.now + limit, holder.withLock { $0 })
+        while true {
+            if let lease = memory.lease(counted(byteCount), for: holder) { return lease }
+            guard Runtime.now < deadline,
+                (try? await Runtime.sleep(for: Self.retryInterval)) != nil
+            else { return nil }
+        }
+    }
+
+    /// Keeps a reservation until the route has returned its response.
+    public func keep(_ lease: BudgetLease) { leases.withLock { $0.append(lease) } }
+
+    /// Replaces the request's reservations by one for its response.
+    ///
+    /// Returns false, and reserves nothing, if the response `isOptional` and the holder has no room.
+    public func reserveResponse(_ byteCount: Int, isOptional: Bool) -> Bool {
+        release()
+        guard byteCount > HTTPLimits.smallResponseBytes else { return true }
+        let holder = holder.withLock { $0 }
+        guard !isOptional || memory.available(to: holder) > 0 else { return false }
+        keep(BudgetLease(counted(byteCount), of: memory, for: holder))
+        return true
+    }
+
+    /// Returns when the client has closed its side of the connection, and throws when the task is cancelled.
+    public func waitForDisconnect() async throws {
+        while try await !isDisconnected() { try await Runtime.sleep(for: .milliseconds(200)) }
+    }
+
+    private func isDisconnected() async throws -> Bool {
+        guard let channel = socket?.channel else { return false }
+        return try await channel.eventLoop.submit {
+            let handler = try? channel.pipeline.syncOperations.handler(
+                type: ConnectionCloseHandler.self
+            )
+            return handler?.isInputClosed ?? true
+        }.get()
+    }
+
+    /// Waits until the socket has taken a response that holds memory, or has closed.
+    func waitUntilSent() async {
+        guard let channel = socket?.channel, leases.withLock({ !$0.isEmpty }) else { return }
+        let sent = channel.eventLoop.flatSubmit { () -> EventLoopFuture<Void> in
+            let context = try? channel.pipeline.syncOperations.context(
+                handlerType: ConnectionCloseHandler.self
+            )
+            return context?.writeAndFlush(NIOAny(ByteBuffer()))
+                ?? channel.eventLoop.makeSucceededVoidFuture()
+        }
+        try? await sent.get()
+    }
+
+    func release() { leases.withLock { $0 = [] } }
+
+    /// On a small node the largest request must neither be impossible nor leave other tenants no room.
+    private func counted(_ byteCount: Int) -> Int { min(byteCount, memory.limit / 3) }
+}

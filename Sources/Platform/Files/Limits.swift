@@ -1,4 +1,0 @@
-enum Limits {
-    /// The capacity of a pipe, so that one call can empty it.
-    static let bytesReadAtOnce = 64 << 10
-}
