@@ -7,23 +7,23 @@
 extension LineRule {
     private static let pure: Set<String> = ["Base", "Core", "Wire"]
 
-    /// Modules that convert text to dates and fractions for higher layers.
-    private static let converters: Set<String> = ["JSON"]
+    /// What converts text to dates and fractions for higher layers.
+    private static let converters: Set<String> = ["Model/JSON"]
 
     /// What the simulator runs of the layer that carries effects out.
     static let simulated: Set<String> = [
-        "CoordinatorService", "EtcdFront", "KafkaFront",
-        "ControlPlane", "Groups", "KeyspaceService", "PartitionService", "Replication", "Journal",
-        "Segments", "ValueFiles",
+        "EtcdFront", "KafkaFront", "Groups", "NodeRuntime/CoordinatorService", "Storage/Journal",
+        "Storage/Replication", "Storage/Segments", "Storage/ValueFiles",
     ]
 
     /// The file through which async code reaches the system's clocks, tasks and randomness.
     private static let runtime = "Sources/Base/Environment/Runtime.swift"
 
-    /// The modules that the simulator runs besides `simulated`, most of them with async code.
+    /// What the simulator runs besides `simulated`, most of it with async code.
     private static let features: Set<String> = [
-        "Administration", "Backup", "BackupService", "CacheFront", "NodeClient", "NodeRuntime",
-        "ObjectStorage", "SchemaRegistry", "Sessions", "SystemKeyspaces", "Tiering",
+        "Backup", "CacheFront", "NodeRuntime/Loop", "NodeRuntime/Sessions", "NodeRuntime/Tiering",
+        "Operations/Administration", "Operations/NodeClient", "Operations/SystemKeyspaces",
+        "Remote/ObjectStorage", "Services/BackupService", "Services/SchemaRegistry",
     ]
 
     static let determinism: [LineRule] = [

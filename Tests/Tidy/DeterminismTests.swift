@@ -27,9 +27,16 @@ struct DeterminismTests {
     }
 
     @Test func whatIsSimulatedNeverWalksAHash() {
-        for module in ModuleTable.current.modules.values
-        where module.layer == "Core" || LineRule.simulated.contains(module.name) {
-            let files = SourceFile.sources.filter { $0.module == module.name }
+        let core = ModuleTable.current.modules.values.filter { $0.layer == "Core" }.map(\.name)
+        // HashWalk knows a variable by its name alone, so folders that reuse names are read apart.
+        let apart: Set = [
+            "Groups/ControlPlane", "Groups/KeyspaceService", "Groups/PartitionService",
+            "Streams/Coordinators",
+        ]
+        for place in LineRule.simulated.union(core).union(apart) {
+            let others = apart.subtracting([place])
+            let files = SourceFile.sources.filter { $0.isIn([place]) && !$0.isIn(others) }
+            #expect(!files.isEmpty, "\(place)")
             #expect(HashWalk(of: files).faults == [])
             #expect(HashWalk(of: files).ties == [])
         }

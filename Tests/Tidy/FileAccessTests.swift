@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// A failed call must not pass for an answer, so only the module Files calls the file system (docs/design/journal.md).
+/// A failed call must not pass for an answer, so only Host/Files calls the file system (docs/design/journal.md).
 struct FileAccessTests {
     private static let layer = [
         "Sources/Platform/Host/Files/", "Sources/Platform/SystemEnvironment/OpenFile+Linux.swift",
@@ -26,7 +26,7 @@ struct FileAccessTests {
     ]
 
     private static let directCall = LineRule(
-        name: "call the file system through the module Files",
+        name: "call the file system through Host/Files",
         layers: Set(SourceFile.sources.map(\.layer)),
         words: systemCalls.map { $0 + "(" } + otherWords + ["unlink(", "rename(", "Glibc.remove("],
         caught: [

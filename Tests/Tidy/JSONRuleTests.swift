@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Libraries trap on some JSON, so only the module JSON reads it (docs/design/administration.md).
+/// Libraries trap on some JSON, so only Model/JSON reads it (docs/design/administration.md).
 struct JSONRuleTests {
     private func places(holding words: [String], in files: [SourceFile]) -> [String] {
         files.flatMap { file in file.code(holding: words).map { file.place($0.index) } }
@@ -17,7 +17,7 @@ struct JSONRuleTests {
         ].map {
             "Sources/SDK/" + $0
         }
-        let files = SourceFile.sources.filter { $0.module != "JSON" }
+        let files = SourceFile.sources.filter { !$0.isIn(["Model/JSON"]) }
         let screened = files.filter { screening.contains($0.path) }
         #expect(places(holding: decoders, in: files.filter { !screening.contains($0.path) }) == [])
         #expect(places(holding: [".decode("], in: screened) == [])

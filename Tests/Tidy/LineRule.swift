@@ -7,10 +7,10 @@ struct LineRule: Sendable, CustomTestStringConvertible {
     /// The folders under Sources whose code it binds.
     let layers: Set<String>
 
-    /// Modules of other layers that it binds, too.
+    /// Modules and folders of other layers that it binds, too.
     var modules: Set<String> = []
 
-    /// Modules of its layers that it does not bind.
+    /// Modules and folders of its layers that it does not bind.
     var exempt: Set<String> = []
 
     /// The paths of files and folders that it does not bind.
@@ -27,9 +27,9 @@ struct LineRule: Sendable, CustomTestStringConvertible {
 
     /// The places in `files` that break it.
     func faults(in files: [SourceFile]) -> [String] {
-        files.filter { layers.contains($0.layer) || modules.contains($0.module) }
+        files.filter { layers.contains($0.layer) || $0.isIn(modules) }
             .filter {
-                !exempt.contains($0.module) && !exemptPaths.contains(where: $0.path.hasPrefix)
+                !$0.isIn(exempt) && !exemptPaths.contains(where: $0.path.hasPrefix)
             }.flatMap { file in
                 file.code(holding: words).filter { breaks($0.text) }
                     .map { "\(name): \(file.place($0.index)):\($0.text)" }

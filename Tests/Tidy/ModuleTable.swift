@@ -18,30 +18,26 @@ struct ModuleTable {
     private(set) var modules: [String: Module] = [:]
 
     init(manifest: String) {
-        let cases = manifest.matches(of: /case (\w+) = "(\w+)"/).map { ($0.1, String($0.2)) }
-        let rawValues = Dictionary(uniqueKeysWithValues: cases)
-        for section in manifest.components(separatedBy: "\nmodules[.").dropFirst() {
-            let rows = section.components(separatedBy: "\n]")[0].components(separatedBy: " Module(")
-            for row in rows.dropFirst() {
-                let parts = row.components(separatedBy: "tests:")
-                let name = row.components(separatedBy: "\"")[1]
-                let products = Self.elements(of: "products", in: parts[0])
-                modules[name] = Module(
-                    name: name,
-                    layer: rawValues[section.prefix(while: \.isLetter)] ?? "",
-                    uses: Set(Self.elements(of: "uses", in: parts[0]).map(String.init)),
-                    products: Set(products.compactMap { rawValues[$0] }),
-                    hasTests: parts.count > 1,
-                    isSystemLibrary: row.contains("SystemLibrary(")
-                )
-            }
+        let table = manifest.components(separatedBy: "\n]\n")[0]
+        for row in table.components(separatedBy: " Module(").dropFirst() {
+            let parts = row.components(separatedBy: "tests:")
+            let path = row.components(separatedBy: "\"")[1].components(separatedBy: "/")
+            modules[path[1]] = Module(
+                name: path[1],
+                layer: path[0],
+                uses: Self.elements(of: "uses", in: parts[0]),
+                products: Self.elements(of: "products", in: parts[0]),
+                hasTests: parts.count > 1,
+                isSystemLibrary: row.contains("SystemLibrary(")
+            )
         }
     }
 
     /// The names in the array that follows an argument's label.
-    private static func elements(of label: String, in call: String) -> [Substring] {
+    private static func elements(of label: String, in call: String) -> Set<String> {
         let rest = call.components(separatedBy: "\(label): [").dropFirst().first ?? ""
-        return rest.prefix { $0 != "]" }.split { !$0.isLetter && !$0.isNumber }
+        let names = rest.prefix { $0 != "]" }.split { !$0.isLetter && !$0.isNumber }
+        return Set(names.map(String.init))
     }
 
     static let current = ModuleTable(manifest: SourceFile.read("Package.swift"))

@@ -5,6 +5,7 @@ struct PipelineTests {
     private static let rule = LineRule(
         name: "ask the RequestPipeline",
         layers: ["Fronts", "Features", "NodeAPI"],
+        modules: ["Node/EtcdHTTP", "Node/OIDC"],
         words: ["shard.readiness.mayAnswer", ".throttles(", ".isOutrun(", "QuotaEnforcer("],
         caught: [
             "guard context.shard.readiness.mayAnswer else {", "if audit.throttles(identity) {",

@@ -7,9 +7,9 @@ struct SDKTests {
 
     @Test func theClientBuildsNoServerCode() {
         let modules = clientModules
-        #expect(Set(modules.map(\.name)).isSuperset(of: ["ClientCore", "Resilience", "Bytes"]))
+        #expect(Set(modules.map(\.name)).isSuperset(of: ["ClientCore", "Resilience", "Model"]))
         let server = modules.filter {
-            !["Base", "Wire", "SDK"].contains($0.layer) && !["Files", "Sockets"].contains($0.name)
+            !["Base", "Wire", "SDK"].contains($0.layer) && $0.name != "Host"
         }
         #expect(server.map(\.name) == [])
     }

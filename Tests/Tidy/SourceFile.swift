@@ -27,6 +27,11 @@ struct SourceFile: Sendable {
     var layer: String { path.hasPrefix("Sources/") ? part(1) : "" }
     var module: String { path.hasPrefix("Sources/") ? part(2) : "" }
 
+    /// Whether it is in one of these modules, or folders of modules such as `Storage/Journal`.
+    func isIn(_ places: Set<String>) -> Bool {
+        places.contains { path.hasPrefix("Sources/\(layer)/\($0)/") }
+    }
+
     /// What follows the last line feed is not a line.
     var lineCount: Int { starts.count - 1 }
 
