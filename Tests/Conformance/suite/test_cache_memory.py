@@ -254,7 +254,7 @@ def test_idle_time_does_not_count_against_a_large_request(site):
         time.sleep(2.5)
         pooled.socket.sendall(b"PING\r\n" + request[:1_000])
         assert pooled.read() == ("+", b"PONG")
-        other.socket.sendall(b"PING\r\n" + encode(b"ECHO", LARGE * 3)[:1_000])
+        other.socket.sendall(b"PING\r\n" + encode(b"ECHO", LARGE * 2)[:1_000])
         assert other.read() == ("+", b"PONG")
         # The buffers are now used up, and the node looks for slow clients four times a second.
         time.sleep(0.5)

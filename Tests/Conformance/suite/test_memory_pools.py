@@ -163,11 +163,13 @@ def test_one_value_or_batch_follows_the_memory(make_cluster):
 def test_a_larger_value_of_a_node_that_had_more_memory_stays_readable(make_cluster):
     node = start_open(make_cluster(1, start=False)).nodes[0]
     cache_of(node).set("k", bytes(16 * MIB))
+    cache_of(node).rpush("jobs", bytes(11 * MIB))
     node.flags += ["--memory", "128MiB"]
     node.restart()
     assert wait_until(lambda: cache_of(node).get("k"), "the value", ignore=redis.RedisError) == bytes(
         16 * MIB
     )
+    assert len(cache_of(node).lmove("jobs", "taken")) == 11 * MIB
 
 
 @pytest.mark.long

@@ -53,7 +53,7 @@ import Testing
     @Test(arguments: [3, 8, 9, 13] as [Int16], [1, 7, 1_000, 1 << 20])
     func aProduceRequestThatIsTooLargeLosesItsRecords(version: Int16, step: Int) throws {
         func frame(_ large: ByteSlice) -> [UInt8] {
-            let topics = [[large, "small"], [], [.empty, large]].map { (batches: [ByteSlice]) in
+            let topics = [[large, "small"], [.empty, large], []].map { (batches: [ByteSlice]) in
                 let partitions = batches.map {
                     ProduceRequest.Partition(index: 1, records: RecordsPayload([$0]))
                 }

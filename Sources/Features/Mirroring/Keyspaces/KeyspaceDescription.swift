@@ -89,7 +89,8 @@ extension MirrorError {
     static let keyspaceMissing = MirrorError.blocked("the source has no such keyspace")
 
     static let valueTooLarge = MirrorError.blocked(
-        "a key and its value are too large for the target: raise its --max-request-bytes above the source's"
+        "a key and its value are too large for the target: raise its --max-request-bytes above the source's, "
+            + "and its --memory to 32 times that"
     )
 
     /// A copy cannot shrink while it is full, since each of its writes also stores the checkpoint.

@@ -323,9 +323,9 @@ final class KVHandler: CallHandler {
         guard let memory = calls.requireMachine(call)?.responseMemory else { return false }
         guard byteCount > memory.unreservedBytesMax else { return true }
         guard let reservation = memory.reserve(byteCount) else {
-            // A retry helps only if the response fits once the others are done.
+            // A retry does not help a response that has found no room even alone.
             let status =
-                byteCount > memory.assuredBytes
+                byteCount > memory.assuredBytes && !memory.isContended
                 ? ErrorMapping.responseTooLarge(byteCount, limit: memory.assuredBytes)
                 : ErrorMapping.tooManyRequests
             calls.fail(call, status)

@@ -73,7 +73,9 @@ public final class KafkaSession: ProtocolSession {
         var frames = RequestFrames()
         swap(&frames, &self.frames)
         frames.bytesMax = caller.needsLogin ? limits.loginBytes : limits.requestBytes
-        frames.produceBytesMax = context.shared.settings.produceBytesMax(for: caller.holder)
+        // A restore on another node carries whatever batches its backup has.
+        frames.produceBytesMax =
+            caller.isInternal ? .max : context.shared.settings.produceBytesMax(for: caller.holder)
         do throws(RequestFrames.BadLength) {
             try frames.receive(bytes) { caller.accept(.frame($0), arrivedAt: now) }
         } catch {

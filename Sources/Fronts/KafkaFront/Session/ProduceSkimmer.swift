@@ -11,6 +11,9 @@ struct ProduceSkimmer {
     /// Shorter records stay, since each replacement moves the bytes behind it.
     private static let droppedBytesMin = 512
 
+    /// Clients send no tags and no topics without partitions, which would be read again with each piece.
+    private static let tagsMax: UInt64 = 8
+
     /// Where a request is read up to: its start, or the end of some records.
     private struct Place {
         var offset = 0
@@ -62,9 +65,9 @@ struct ProduceSkimmer {
             return min(max(0, count), Int(Int32.max))
         }
         func skipTags() throws(DecodeError) {
-            for _ in 0..<(place.isFlexible ? try reader.varint() : 0) {
-                _ = try (reader.varint(), reader.lengthPrefixed())
-            }
+            let count = place.isFlexible ? try reader.varint() : 0
+            guard count <= tagsMax else { throw .malformed("too many tags") }
+            for _ in 0..<count { _ = try (reader.varint(), reader.lengthPrefixed()) }
         }
         try reader.skip(place.offset)
         if place.version == nil {
@@ -83,13 +86,13 @@ struct ProduceSkimmer {
             try skipTags()
             if place.partitionsLeft == 0 { try skipTags() }
         }
-        while place.partitionsLeft == 0 {
+        if place.partitionsLeft == 0 {
             guard place.topicsLeft > 0 else { return nil }
             place.topicsLeft -= 1
             try reader.skip(place.version ?? 0 >= 13 ? 16 : length(Int16.self))
             place.partitionsLeft = try length(Int32.self)
-            if place.partitionsLeft == 0 { try skipTags() }
         }
+        guard place.partitionsLeft > 0 else { return nil }
         place.partitionsLeft -= 1
         try reader.skip(4)
         let field = reader.position

@@ -36,6 +36,9 @@ public struct ResponseMemory {
     /// The most that a response can reserve however full the node is.
     public var assuredBytes: Int { service.engine.context.settings.pools.largeWorkBytes }
 
+    /// Whether other responses hold memory, which they will release.
+    public var isContended: Bool { service.host?.ledger.responses.count != 0 }
+
     /// The most that a revert may write, which is also what a watch may load for one revision.
     public var revisionBytesMax: Int { service.settings.values.responseBytesMax }
 
