@@ -54,8 +54,8 @@ public final class CacheNode: Sendable {
             min(Batch.replyBytesMax, max(Store.valueBytesMax + (1 << 20), nodeBytes / 8))
         }
 
-        /// Caps a request, a transaction and a new string, each of which is held about seven times on its way.
-        var inputBytesMax: Int { min(Batch.replyBytesMax, nodeBytes / 16 + (1 << 20)) }
+        /// Caps a request, a transaction and a new string, each of which is held about eight times on its way.
+        var inputBytesMax: Int { min(Batch.replyBytesMax, nodeBytes / 32 + (1 << 20)) }
 
         /// No request carries more, so only what a command generates can exceed it on a small node.
         var stringBytesMax: Int { min(Store.valueBytesMax, inputBytesMax) }

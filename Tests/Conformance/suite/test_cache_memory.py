@@ -22,6 +22,7 @@ from test_key_memory import OPEN_API, status_mib
 MEMORY_MIB = 128
 MIB = 1 << 20
 LARGE, PART = os.urandom(4 * MIB), os.urandom(MIB // 16)
+LARGEST = os.urandom(5 * MIB - 100)
 OK = ("+", b"OK")
 RULES = {
     "v:": {"mode": "volatile"},
@@ -228,34 +229,35 @@ def test_many_stalled_clients_hold_little(site, name, forwards):
 def test_a_stalled_client_makes_way_for_one_that_waits(site):
     node = site.nodes[0]
     with site.connect(node) as stalled, site.connect(node) as other:
-        stalled.socket.sendall(b"PING\r\n" + encode(b"ECHO", LARGE * 2)[:1_000])
+        stalled.socket.sendall(b"PING\r\n" + encode(b"ECHO", LARGEST)[:1_000])
         assert stalled.read() == ("+", b"PONG")
-        assert other.call("ECHO", LARGE * 2) == ("$", LARGE * 2)
+        assert other.call("ECHO", LARGEST) == ("$", LARGEST)
         assert stalled.file.read() == b""
 
 
 @pytest.mark.long
 def test_a_slow_upload_succeeds_while_nobody_waits(site):
-    request = encode(b"ECHO", LARGE * 2)
+    request = encode(b"ECHO", LARGEST)
     with site.connect(site.nodes[0]) as slow:
-        # It exceeds the buffers, and takes longer than the 6 s after which a stalled one is closed.
+        # It takes longer than the 6 s after which a stalled one is closed.
         for start in range(0, len(request), MIB // 4):
             slow.socket.sendall(request[start : start + MIB // 4])
-            time.sleep(0.25)
-        assert slow.read() == ("$", LARGE * 2)
+            time.sleep(0.4)
+        assert slow.read() == ("$", LARGEST)
         slow.socket.sendall(request[:1_000])
         assert slow.file.read() == b""
 
 
 def test_idle_time_does_not_count_against_a_large_request(site):
     node, request = site.nodes[0], encode(b"ECHO", LARGE[: MIB // 2])
-    with site.connect(node) as pooled, site.connect(node) as other:
+    with site.connect(node) as pooled, site.connect(node) as first, site.connect(node) as second:
         assert pooled.call("PING") == ("+", b"PONG")
         time.sleep(2.5)
         pooled.socket.sendall(b"PING\r\n" + request[:1_000])
         assert pooled.read() == ("+", b"PONG")
-        other.socket.sendall(b"PING\r\n" + encode(b"ECHO", LARGE * 2)[:1_000])
-        assert other.read() == ("+", b"PONG")
+        for other in first, second:
+            other.socket.sendall(b"PING\r\n" + encode(b"ECHO", LARGEST)[:1_000])
+            assert other.read() == ("+", b"PONG")
         # The buffers are now used up, and the node looks for slow clients four times a second.
         time.sleep(0.5)
         pooled.socket.sendall(request[1_000:])

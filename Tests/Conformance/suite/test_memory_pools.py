@@ -147,13 +147,13 @@ def test_one_value_or_batch_follows_the_memory(make_cluster):
             assert ask(connection, "Produce", frame)["error"] == error
     assert len(consume(cluster, "t")) == 8
 
-    assert cache.set("k", bytes(8 * MIB))
+    assert cache.set("k", bytes(4 * MIB))
     for grow in lambda: cache.append("k", bytes(2 * MIB)), lambda: cache.setbit("new", 80 * MIB, 1):
-        with pytest.raises(redis.ResponseError, match=f"maximum allowed size .{9 * MIB} bytes"):
+        with pytest.raises(redis.ResponseError, match=f"maximum allowed size .{5 * MIB} bytes"):
             grow()
     with pytest.raises(redis.RedisError):
-        cache.mset({"k": bytes(5 * MIB), "new": bytes(5 * MIB)})
-    assert (cache.strlen("k"), cache.exists("new")) == (8 * MIB, 0)
+        cache.mset({"k": bytes(3 * MIB), "new": bytes(3 * MIB)})
+    assert (cache.strlen("k"), cache.exists("new")) == (4 * MIB, 0)
 
     client.put(b"k", bytes(4 * MIB - 100))
     with pytest.raises(grpc.RpcError, match="request is too large"):
@@ -175,7 +175,7 @@ def test_a_larger_value_of_a_node_that_had_more_memory_stays_readable(make_clust
 @pytest.mark.long
 def test_many_clients_of_the_largest_values(make_cluster):
     node = start_open(make_cluster(1, start=False), "--memory", "128MiB").nodes[0]
-    names, size = [f"k{number}" for number in range(8)], 9 * MIB - 100
+    names, size = [f"k{number}" for number in range(8)], 5 * MIB - 100
     for name in names:
         cache_of(node).set(name, os.urandom(size))
     client = node.cluster.etcd()

@@ -46,7 +46,7 @@ import Testing
         var described = ["get /openapi.json []"]
         for (path, item) in document["paths"]?.fields ?? [:] {
             for (method, operation) in item.fields where method != "parameters" {
-                let names = [item, operation].flatMap { queryNames($0, in: document) }
+                let names = queryNames(item, in: document) + queryNames(operation, in: document)
                 described.append("\(method) \(path) \(names.sorted())")
             }
         }
