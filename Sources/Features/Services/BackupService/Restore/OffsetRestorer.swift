@@ -105,7 +105,7 @@ struct OffsetRestorer: Sendable {
     ) async throws -> [TopicPartition: Int64] {
         var wanted: [(id: TopicPartition, partition: BackupCatalog.Partition)] = []
         var seen: Set<TopicPartition> = []
-        for stored in groups(of: tenant).flatMap(\.group.offsets) {
+        for stored in groups(of: tenant).lazy.flatMap(\.group.offsets) {
             let id = TopicPartition(stored.topic, stored.partition)
             guard ends[id] != nil, let partition = partitions[id.topic]?[Int(id.index)],
                 stored.offset < partition.end, partition.mayHaveNoRecords(from: stored.offset),

@@ -16,14 +16,17 @@ struct PositionKeeper: Sendable {
         let group: Data
         let partition: TopicPartition
 
-        init(_ group: Data, _ offset: BackupCatalog.GroupOffset) {
-            self.group = group
-            partition = TopicPartition(offset.topic, offset.partition)
+        init(_ position: Position) {
+            group = position.group
+            partition = TopicPartition(position.offset.topic, position.offset.partition)
         }
     }
 
     /// About 20,000 positions, which every node holds in memory.
     private static let savedBytesMax = 2 << 20
+
+    /// The least that a saved position takes besides its group's ID and its metadata.
+    private static let positionBytesMin = 64
 
     /// A mirror's groups hold its state of the former topic, instead of positions in it.
     private static let mirrorPrefix = "martlet-mirror-"
@@ -35,11 +38,16 @@ struct PositionKeeper: Sendable {
     /// The restored partitions, by topic.
     private let partitions: [String: [BackupCatalog.Partition]]
 
+    /// The backup's offsets, by group.
+    private let backedUp: [Data: [BackupCatalog.GroupOffset]]
+
     init(_ restorer: Restorer, _ tenant: BackupCatalog.Tenant, in image: MetadataImage) {
         self.restorer = restorer
         self.tenant = tenant
         self.image = image
         partitions = Dictionary(tenant.topics.map { ($0.name, $0.partitions) }) { $1 }
+        let groups = tenant.groups + (tenant.shareGroups ?? [])
+        backedUp = Dictionary(groups.map { ($0.id, $0.offsets) }) { $0 + $1 }
     }
 
     /// The positions in restored partitions for which the backup has no offset.
@@ -59,28 +67,24 @@ struct PositionKeeper: Sendable {
         where image.topics[key: tenant.qualify(topic.name)]?.isUnfinished == false {
             predecessors[topic.name] = topic.name
         }
-        let listed = Set(tenant.topics.compactMap { predecessors[$0.name] })
-        let current = try await positions(in: listed, kafka)
-        let live = current.filter { partitions[$0.offset.topic] != nil }
+        let names = tenant.topics.compactMap { topic in
+            predecessors[topic.name].map { ($0, topic.name) }
+        }
+        let current = try await positions(in: Dictionary(names) { $1 }, kafka)
         let saved: [Position] = RestoreRecord.all(in: image.clusterSettings).reversed().flatMap {
             KeptPositions(of: $0.job, in: image).tenants[tenant.name] ?? []
         }
-        let deleted: [Position] = current.filter { partitions[$0.offset.topic] == nil }.map {
-            var renamed = $0
-            renamed.offset.topic = String(
-                decoding: $0.offset.topic.utf8.prefix { $0 != Trash.marker },
-                as: UTF8.self
-            )
-            return renamed
+        let lacked = Set(
+            Dictionary(grouping: saved, by: \.group).values.flatMap(lacking).map(Place.init)
+        )
+        let isLive = { (position: Position) in
+            predecessors[position.offset.topic] == position.offset.topic
         }
         var known: Set<Place> = []
-        for group in tenant.groups + (tenant.shareGroups ?? []) {
-            for offset in group.offsets { known.insert(Place(group.id, offset)) }
-        }
-        let candidates: [Position] = live + saved + deleted
-        return candidates.filter {
-            partition(of: $0.offset) != nil && known.insert(Place($0.group, $0.offset)).inserted
-        }
+        let candidates: [Position] =
+            current.filter(isLive) + saved.filter { lacked.contains(Place($0)) }
+            + current.filter { !isLive($0) }
+        return candidates.filter { known.insert(Place($0)).inserted }
     }
 
     /// Stores the result of `find` for later attempts, beside the positions in the job's other topics.
@@ -146,22 +150,55 @@ struct PositionKeeper: Sendable {
         partitions[offset.topic]?.dropFirst(Int(offset.partition)).first
     }
 
+    /// Those of one group's positions in restored partitions for which the backup has no offset.
+    private func lacking(_ positions: [Position]) -> [Position] {
+        let stored = positions.first.flatMap { backedUp[$0.group] } ?? []
+        let known = Set(stored.map { TopicPartition($0.topic, $0.partition) })
+        return positions.filter {
+            partition(of: $0.offset) != nil && !known.contains(Place($0).partition)
+        }
+    }
+
+    /// The positions in these topics that the backup lacks, under the names that the topics map to.
+    ///
+    /// It ends early with more than `save` accepts, since all offsets together can take much of the memory.
     private func positions(
-        in topics: Set<String>,
+        in topics: [String: String],
         _ kafka: any KafkaCluster
     ) async throws -> [Position] {
         guard !topics.isEmpty else { return [] }
-        let cluster = restorer.cluster
-        let listed = try await cluster.retrying { try await kafka.groups.listAll() }
-        let groups = listed.filter { !$0.groupID.text.hasPrefix(Self.mirrorPrefix) }
-        let found = try await groups.concurrentMap(limit: BackupLimits.parallelSmallItems) {
-            (group) -> [Position] in
-            let offsets = try await cluster.retrying { try await Self.offsets(of: group, kafka) }
-            return offsets.filter { topics.contains($0.topic) && $0.offset >= 0 }.map {
-                Position(group: Data(group.groupID.array), isShared: group.isShareGroup, offset: $0)
+        let (cluster, width) = (restorer.cluster, BackupLimits.parallelSmallItems)
+        var groups = try await cluster.retrying { try await kafka.groups.listAll() }
+            .filter { !$0.groupID.text.hasPrefix(Self.mirrorPrefix) }[...]
+        var (found, byteCount) = ([Position](), 0)
+        while !groups.isEmpty, byteCount <= Self.savedBytesMax {
+            let lists = try await groups.prefix(width).concurrentMap(limit: width) {
+                (group) -> [Position] in
+                let all = try await cluster.retrying { try await Self.offsets(of: group, kafka) }
+                let id = Data(group.groupID.array)
+                return lacking(
+                    all.compactMap { (offset) -> Position? in
+                        guard let name = topics[offset.topic], offset.offset >= 0 else {
+                            return nil
+                        }
+                        var position = Position(
+                            group: id,
+                            isShared: group.isShareGroup,
+                            offset: offset
+                        )
+                        position.offset.topic = name
+                        return position
+                    }
+                )
+            }
+            groups = groups.dropFirst(width)
+            for position in lists.joined() where byteCount <= Self.savedBytesMax {
+                found.append(position)
+                byteCount +=
+                    Self.positionBytesMin + position.group.count + position.offset.metadata.count
             }
         }
-        return found.flatMap(\.self)
+        return found
     }
 
     private static func offsets(
