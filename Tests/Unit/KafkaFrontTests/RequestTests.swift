@@ -52,8 +52,9 @@ import Testing
 
     @Test(arguments: [3, 8, 9, 13] as [Int16], [1, 7, 1_000, 1 << 20])
     func aProduceRequestThatIsTooLargeLosesItsRecords(version: Int16, step: Int) throws {
-        func frame(_ large: ByteSlice) -> [UInt8] {
-            let topics = [[large, "small"], [.empty, large], []].map { (batches: [ByteSlice]) in
+        func frame(_ first: ByteSlice, _ second: ByteSlice, _ third: ByteSlice) -> [UInt8] {
+            let topics = [[first, "small", second], [.empty, third], []].map {
+                (batches: [ByteSlice]) in
                 let partitions = batches.map {
                     ProduceRequest.Partition(index: 1, records: RecordsPayload([$0]))
                 }
@@ -66,8 +67,9 @@ import Testing
             )
             return writer.joined().array
         }
-        let (whole, small) = (frame(ByteSlice([UInt8](repeating: 7, count: 9_000))), frame("fits"))
-        let bytes = whole + small + whole
+        let large = ByteSlice([UInt8](repeating: 7, count: 11_000))
+        let (half, small) = (large[0..<6_000], frame("a", "b", "c"))
+        let bytes = frame(large, half, half) + small + frame(half, half, large)
         var (frames, found) = (RequestFrames(), [[UInt8]]())
         frames.produceBytesMax = 10_000
         for start in stride(from: 0, to: bytes.count, by: step) {
@@ -75,8 +77,12 @@ import Testing
                 try frames.receive($0) { found.append($0.array) }
             }
         }
-        let skimmed = frame(ProduceSkimmer.marker)
-        #expect(found == [skimmed, small, skimmed].map { Array($0.dropFirst(4)) })
+        let stubs = [true, false].map {
+            ByteSlice(DroppedBatch(head: large[0..<61], isFirst: $0).bytes)
+        }
+        let kept = [frame(stubs[0], half, stubs[1]), small, frame(half, stubs[1], stubs[1])]
+        #expect(found == kept.map { Array($0.dropFirst(4)) })
+        #expect(stubs.map { DroppedBatch($0)?.isFirst } == [true, false])
     }
 }
 

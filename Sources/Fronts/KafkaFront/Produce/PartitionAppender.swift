@@ -42,8 +42,12 @@ final class PartitionAppender: RequestHandler {
             do throws(ProduceError) {
                 let records = append.records?.joined
                 let parsed = records.flatMap { try? RecordBatch($0) }
-                try noteArrival(of: parsed, for: append.group, from: options.call.client)
-                try validate(records, parsed, for: admit(append, as: slot, of: request))
+                let dropped = parsed == nil ? records.flatMap(DroppedBatch.init) : nil
+                let header = parsed?.header ?? dropped?.header
+                try noteArrival(of: header, for: append.group, from: options.call.client)
+                let admitted = try admit(append, as: slot, of: request)
+                if let dropped { throw dropped.error }
+                try validate(records, parsed, for: admitted)
             } catch {
                 if let group = append.group, !error.isRedirect {
                     context.traffic.update(group) { $0.errors &+= 1 }
@@ -78,12 +82,11 @@ final class PartitionAppender: RequestHandler {
 
     /// Must precede every check that a client retries, or a later batch could overtake the rejected one.
     private func noteArrival(
-        of batch: RecordBatch?,
+        of header: RecordBatchHeader?,
         for group: GroupID?,
         from client: ClientConnection
     ) throws(ProduceError) {
-        guard let group, let header = batch?.header,
-            header.producerID != .none,
+        guard let group, let header, header.producerID != .none,
             !shard.partitions.receive(header, from: client.id, for: group)
         else { return }
         throw .code(.notEnoughReplicas)

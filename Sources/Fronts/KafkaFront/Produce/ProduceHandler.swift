@@ -111,13 +111,6 @@ struct ProduceHandler: RequestHandler {
         if let id = request.transactionalID, !authorizer.authorize(.write, .transactionalID(id)) {
             return .code(.transactionalIDAuthorizationFailed)
         }
-        if request.topics.contains(where: { $0.partitions.contains(where: \.isDropped) }) {
-            return .explained(
-                .messageTooLarge,
-                "the request is larger than a sixteenth of the broker's memory, or half of that "
-                    + "with several tenants: send less at once, or raise its --memory"
-            )
-        }
         return context.pipeline.mayGrow(authorizer.call.context.identity)
             ? nil : .storageQuotaExceeded
     }
@@ -136,11 +129,5 @@ struct ProduceHandler: RequestHandler {
             ProduceResponse.Topic(name: $0.name, topicID: $0.id, partitions: $1)
         }
         return response
-    }
-}
-
-extension ProduceRequest.Partition {
-    fileprivate var isDropped: Bool {
-        records?.count == ProduceSkimmer.marker.count && records?.joined == ProduceSkimmer.marker
     }
 }

@@ -73,9 +73,7 @@ public final class KafkaSession: ProtocolSession {
         var frames = RequestFrames()
         swap(&frames, &self.frames)
         frames.bytesMax = caller.needsLogin ? limits.loginBytes : limits.requestBytes
-        // A restore on another node carries whatever batches its backup has.
-        frames.produceBytesMax =
-            caller.isInternal ? .max : context.shared.settings.produceBytesMax(for: caller.holder)
+        frames.produceBytesMax = context.shared.settings.produceBytesMax(for: caller.holder)
         do throws(RequestFrames.BadLength) {
             try frames.receive(bytes) { caller.accept(.frame($0), arrivedAt: now) }
         } catch {

@@ -1,13 +1,10 @@
 internal import MartletKafkaWire
 internal import MartletModel
 
-/// Replaces the records of a Produce request that is too large to hold by a marker, while it arrives.
+/// Drops the batches of a Produce request that lie beyond what a connection can hold, while it arrives.
 ///
-/// The producer then gets MESSAGE_TOO_LARGE for its partitions. On a closed connection it would retry for ever.
+/// The producer then gets an error for each. On a closed connection it would send the same for ever.
 struct ProduceSkimmer {
-    /// No batch is this short.
-    static let marker: ByteSlice = "dropped"
-
     /// Shorter records stay, since each replacement moves the bytes behind it.
     private static let droppedBytesMin = 512
 
@@ -23,10 +20,14 @@ struct ProduceSkimmer {
         var isFlexible: Bool { version ?? 0 >= 9 }
     }
 
+    /// The bytes of a request within which batches are kept.
+    let bytesMax: Int
     private var place = Place()
 
     /// The dropped bytes that have yet to arrive.
     var awaitedCount = 0
+
+    init(bytesMax: Int) { self.bytesMax = bytesMax }
 
     /// Drops the records that begin in `body`, and returns how much shorter the whole request has become.
     ///
@@ -34,15 +35,24 @@ struct ProduceSkimmer {
     mutating func skim(_ body: inout [UInt8], of length: Int) -> Int {
         var removedCount = 0
         while place.offset <= body.count,
-            let (next, field) = try? Self.records(after: place, in: ByteSlice(body)),
+            let (next, field, start) = try? Self.records(after: place, in: ByteSlice(body)),
             next.offset + removedCount <= length
         {
+            guard next.offset > bytesMax, next.offset - start >= Self.droppedBytesMin else {
+                place = next
+                continue
+            }
+            let headEnd = start + RecordBatchHeader.byteCount
+            guard headEnd <= body.count else { break }
+            let dropped = DroppedBatch(
+                head: ByteSlice(Array(body[start..<headEnd])),
+                isFirst: place.version == nil
+            ).bytes
             place = next
-            guard next.offset - field >= Self.droppedBytesMin else { continue }
             var stub = ByteWriter()
-            let count = Self.marker.count
+            let count = dropped.count
             place.isFlexible ? stub.varint(UInt64(count + 1)) : stub.integer(Int32(count).bigEndian)
-            stub.slice(Self.marker)
+            stub.slice(ByteSlice(dropped))
             awaitedCount = max(0, next.offset - body.count)
             body.replaceSubrange(field..<next.offset - awaitedCount, with: stub.bytes)
             place.offset = field + stub.count
@@ -51,11 +61,11 @@ struct ProduceSkimmer {
         return removedCount
     }
 
-    /// The end of the next records, and the offset of their length; it throws if that has not arrived.
+    /// Where the next records end, and where their length and they begin; it throws if that has not arrived.
     private static func records(
         after start: Place,
         in body: ByteSlice
-    ) throws(DecodeError) -> (end: Place, field: Int)? {
+    ) throws(DecodeError) -> (end: Place, field: Int, start: Int)? {
         var (place, reader) = (start, ByteReader(body))
         func length<Width: FixedWidthInteger>(_: Width.Type) throws(DecodeError) -> Int {
             let count =
@@ -98,6 +108,6 @@ struct ProduceSkimmer {
         let field = reader.position
         let count = try length(Int32.self)
         place.offset = reader.position + count
-        return (place, field)
+        return (place, field, reader.position)
     }
 }

@@ -15,7 +15,7 @@ struct RequestFrames {
     /// The largest valid request.
     var bytesMax = ConnectionLimits.builtIn.requestBytes
 
-    /// The largest Produce request that keeps its records.
+    /// The bytes of a Produce request beyond which its batches are dropped.
     var produceBytesMax = Int.max
 
     /// The memory held for the incomplete request.
@@ -54,9 +54,10 @@ struct RequestFrames {
         skimmer?.awaitedCount -= dropped
         rest = rest.dropFirst(dropped)
         let count = min(wanted - body.count, rest.count)
-        // Doubling would take up to twice the request.
-        if body.count + count > body.capacity {
-            body.reserveCapacity(min(wanted, 2 * (body.count + count)))
+        // Doubling would take up to twice what is kept of the request.
+        if case let needed = body.count + count, needed > body.capacity {
+            let kept = skimmer.map { max($0.bytesMax, needed) + Limits.bytesPerBufferMax } ?? wanted
+            body.reserveCapacity(min(wanted, kept, 2 * needed))
         }
         body.append(contentsOf: rest.prefix(count))
         rest = rest.dropFirst(count)
@@ -74,7 +75,7 @@ struct RequestFrames {
             throw BadLength(length: Int(length))
         }
         wanted = Int(length)
-        if wanted > produceBytesMax { skimmer = ProduceSkimmer() }
+        if wanted > produceBytesMax { skimmer = ProduceSkimmer(bytesMax: produceBytesMax) }
         // A client must not be able to allocate memory just by announcing a length.
         body.reserveCapacity(min(wanted, max(rest.count, provenBytes)))
     }
