@@ -16,6 +16,7 @@ import grpc
 import h2.exceptions
 import pytest
 import redis
+from kafka import KafkaProducer
 
 from exhaust_ports import (
     POLICY_VIOLATION,
@@ -155,9 +156,22 @@ def test_one_value_or_batch_follows_the_memory(make_cluster):
         cache.mset({"k": bytes(3 * MIB), "new": bytes(3 * MIB)})
     assert (cache.strlen("k"), cache.exists("new")) == (4 * MIB, 0)
 
-    client.put(b"k", bytes(4 * MIB - 100))
+    client.put(b"k", bytes(2 * MIB - 100))
     with pytest.raises(grpc.RpcError, match="request is too large"):
-        client.put(b"k", bytes(4 * MIB + 100))
+        client.put(b"k", bytes(2 * MIB + 100))
+
+
+def test_a_producer_of_too_many_batches_at_once_delivers_them_all(make_cluster):
+    cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB")
+    create_topic(cluster, "t", 20)
+    producer = KafkaProducer(
+        bootstrap_servers=cluster.bootstrap, max_request_size=32 * MIB, batch_size=MIB, linger_ms=2_000
+    )
+    with closing(producer):
+        values = [b"%02d" % number + LARGE[:900_000] for number in range(40)]
+        sent = [producer.send("t", value, partition=number % 20) for number, value in enumerate(values)]
+        assert [each.get(120).offset for each in sent] == [0] * 20 + [1] * 20
+    assert sorted(message.value() for message in consume(cluster, "t")) == values
 
 
 def test_a_larger_value_of_a_node_that_had_more_memory_stays_readable(make_cluster):
@@ -210,6 +224,8 @@ def test_commands_on_a_large_durable_key_take_turns(make_cluster):
         assert list(pool.map(union, range(8))) == [count] * 8
     print(f"peak memory {peak_mib(node)}")
     assert peak_mib(node) <= 128 * MARGIN
+    with pytest.raises(redis.ResponseError, match="read less at a time"):
+        cache.sort("k", by="weight:*")
 
 
 def test_a_full_node_returns_what_it_deletes(make_cluster):
@@ -302,6 +318,18 @@ def test_a_full_node_backs_up_and_restores(make_cluster):
     assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
 
 
+def fill_coordinators(broker, width, metadata_bytes=0):
+    """Commit offsets in the topic `t` for the groups g0, g1 and so on; return the error code of each."""
+    errors = []
+    assert settled(commit_offset, broker, 0) == 0
+    offsets = b"".join(struct.pack(">iq", n, 1) + string("m" * metadata_bytes) for n in range(width))
+    while errors.count(POLICY_VIOLATION) < 200:
+        head = string(f"g{len(errors)}") + struct.pack(">i", -1) + string("") + struct.pack(">qi", -1, 1)
+        reply = broker.call_bytes(OFFSET_COMMIT, 2, head + string("t") + struct.pack(">i", width) + offsets)
+        errors += struct.unpack(">h", reply[-2:])
+    return errors
+
+
 @pytest.mark.long
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("metadata_bytes", [0, 4_000])
@@ -310,19 +338,15 @@ def test_full_coordinators_are_backed_up_and_restored(make_cluster, metadata_byt
     start_open(cluster, "--memory", "128MiB", *encrypt_and_back_up(cluster))
     create_topic(cluster, "t", width)
     produce(cluster, "t", [b"x"], partition=0)
-    broker, errors = cluster.raw_kafka(), []
-    assert settled(commit_offset, broker, 0) == 0
-    offsets = b"".join(struct.pack(">iq", n, 1) + string("m" * metadata_bytes) for n in range(width))
-    while errors.count(POLICY_VIOLATION) < 200:
-        head = string(f"g{len(errors)}") + struct.pack(">i", -1) + string("") + struct.pack(">qi", -1, 1)
-        reply = broker.call_bytes(OFFSET_COMMIT, 2, head + string("t") + struct.pack(">i", width) + offsets)
-        errors += struct.unpack(">h", reply[-2:])
+    broker = cluster.raw_kafka()
+    errors = fill_coordinators(broker, width, metadata_bytes)
     fill_keys(cluster.etcd())
     for _ in "first", "incremental":
         cluster.cli("backup", "create", timeout=300)
     contents = json.loads(cluster.cli("backup", "show", "latest", "-o", "json").stdout)
     assert [item["groups"] for item in contents["items"] if item["name"] == "t"] == [errors.count(0) + 1]
     print(f"peak memory {peak_mib(cluster.nodes[0])} after backups of {errors.count(0)} groups")
+    cluster.cli("backup", "restore", "latest", "--topic", "t", "--replace", "--dry-run", timeout=300)
     cluster.cli("topic", "delete", "t", "--yes")
     cluster.cli("trash", "purge", "t", "--yes")
     cluster.cli("backup", "restore", "latest", "--topic", "t", timeout=300)
@@ -330,6 +354,35 @@ def test_full_coordinators_are_backed_up_and_restored(make_cluster, metadata_byt
     offset, length = struct.unpack_from(">qh", broker.call_bytes(OFFSET_FETCH, 2, asked), 15)
     assert offset > 0 and length == metadata_bytes
     print(f"peak memory {peak_mib(cluster.nodes[0])}")
+    assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
+
+
+@pytest.mark.long
+def test_a_restore_of_batches_that_no_node_can_take_fails_at_once(make_cluster):
+    cluster = make_cluster(3, start=False)
+    start_open(cluster, *encrypt_and_back_up(cluster))
+    create_topic(cluster, "t", 3, config={"max.message.bytes": str(32 * MIB)})
+    producer = KafkaProducer(bootstrap_servers=cluster.bootstrap, max_request_size=32 * MIB)
+    with closing(producer):
+        for index in range(3):
+            producer.send("t", os.urandom(20 * MIB), partition=index).get(60)
+    cluster.cli("backup", "create", timeout=120)
+    for node in cluster.nodes:
+        node.flags += ["--memory", "128MiB"]
+        node.restart()
+    done = cluster.cli("backup", "restore", "latest", "--topic", "t", "--as", "u", check=False, timeout=60)
+    assert done.returncode == 1 and "raise its --memory" in done.stdout + done.stderr
+
+
+@pytest.mark.long
+def test_offsets_that_a_backup_lacks_are_not_all_loaded(make_cluster):
+    cluster = make_cluster(1, start=False)
+    start_open(cluster, "--memory", "128MiB", *encrypt_and_back_up(cluster))
+    create_topic(cluster, "t", 100)
+    cluster.cli("backup", "create")
+    fill_coordinators(cluster.raw_kafka(), 100)
+    done = cluster.cli("backup", "restore", "latest", "--topic", "t", "--replace", "--yes", check=False)
+    assert done.returncode == 1 and "delete unused groups" in done.stdout + done.stderr
     assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
 
 

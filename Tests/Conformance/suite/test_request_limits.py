@@ -142,7 +142,7 @@ def test_a_backup_restores_and_replicates_under_the_default_limits(cluster, make
 
 @pytest.mark.long
 def test_a_small_node_reads_the_largest_value_from_disk(make_cluster):
-    cluster = make_cluster(1, flags=[*RAISED, *TINY_CACHE, "--memory", "1GiB"])
+    cluster = make_cluster(1, flags=[*RAISED, *TINY_CACHE, "--memory", "2GiB"])
     client = cluster.etcd()
 
     def cold():

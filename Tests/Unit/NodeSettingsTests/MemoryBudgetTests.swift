@@ -38,15 +38,15 @@ import Testing
 
     @Test func explicitSettingsWin() throws {
         let node = try configured(
-            "--memory 256MiB --record-memory-bytes 64MiB --max-request-bytes 8MiB"
+            "--memory 256MiB --record-memory-bytes 64MiB --max-request-bytes 4MiB"
         )
         #expect(mebibytes(node.memory) == [64, 16, 32] && node.warnings.isEmpty)
-        #expect(node.requestBytesMax == 8 << 20)
+        #expect(node.requestBytesMax == 4 << 20)
     }
 
-    @Test func aRequestTakesAtMostAThirtySecondOfTheMemory() throws {
+    @Test func aRequestTakesAtMostASixtyFourthOfTheMemory() throws {
         let node = try configured("--memory 256MiB --max-request-bytes 9MiB")
-        #expect(node.requestBytesMax == 8 << 20)
+        #expect(node.requestBytesMax == 4 << 20)
         #expect(node.warnings.map(\.setting) == ["--max-request-bytes"])
     }
 

@@ -31,7 +31,7 @@ import NIOCore
 /// A row is "limit | value", and optionally "| beyond it".
 let limitTables: [String: String] = [
     "requests": """
-    `--max-request-bytes`: a write or a transaction | \(bytes: SettingLimits.requestBytesDefault) by default; \(bytes: SettingLimits.requestBytes.lowerBound) to \(bytes: SettingLimits.requestBytes.upperBound), and at most 1/32 of `--memory` | "request is too large"
+    `--max-request-bytes`: a write or a transaction | \(bytes: SettingLimits.requestBytesDefault) by default; \(bytes: SettingLimits.requestBytes.lowerBound) to \(bytes: SettingLimits.requestBytes.upperBound), and at most 1/64 of `--memory` | "request is too large"
     `--max-txn-ops`: operations in one list of a transaction, with its nested lists | \(n: SettingLimits.txnOperationsDefault) by default; \(n: SettingLimits.txnOperations.lowerBound) to \(n: SettingLimits.txnOperations.upperBound) | "too many operations in txn request"
     operations in a whole transaction | twice `--max-txn-ops`, at least \(n: KeyspaceLimits.operationsTotalMin) | the same
     nesting of transactions | \(n: EtcdWireLimits.nestingMax) | Internal
@@ -115,7 +115,7 @@ let limitTables: [String: String] = [
     partitions | \(n: MartletController.Limits.partitionsOfTopicMax) per topic, \(n: MartletController.Limits.partitionsMax) per cluster (tested with 50,000) | INVALID_PARTITIONS
     replicas on a node | its [replica limit](../operations/memory.md#the-replica-limit) | POLICY_VIOLATION
     record batch | `max.message.bytes`, at most \(bytes: RecordLimits.batchBytesMax); \(bytes: MartletCompression.Limits.payloadBytesMax) decompressed, or 1/8 of the smallest `--memory` if that is less | MESSAGE_TOO_LARGE
-    Produce request | 1/16 of `--memory`, or 1/32 with several tenants | MESSAGE_TOO_LARGE
+    Produce request | 1/16 of `--memory`, or 1/32 with several tenants | MESSAGE_TOO_LARGE for its first batch, and the retriable NOT_ENOUGH_REPLICAS for later ones
     invalid records listed per batch | \(n: RecordLimits.invalidRecordsReportedMax) | the rest are not listed
     records in a node's memory | `--record-memory-bytes` | producers wait for the disk; at \(n: PartitionLimits.recordMemoryExcess) times the limit, KAFKA_STORAGE_ERROR
     disk space | all but [the reserve](../operations/disk-full.md) | KAFKA_STORAGE_ERROR

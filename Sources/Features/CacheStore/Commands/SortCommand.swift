@@ -7,6 +7,9 @@ private enum KeyPattern {
     case constant
     case key(prefix: [UInt8], suffix: [UInt8], field: ByteSlice?)
 
+    /// What a key that is looked up counts towards the limit on replies; a durable one is held to the end.
+    static let lookupBytes = 160
+
     init(_ text: ByteSlice) {
         let bytes = text.array
         guard let star = bytes.firstIndex(of: UInt8(ascii: "*")) else {
@@ -78,6 +81,8 @@ extension CompoundCommand {
         }
         if options.isDescending { elements.reverse() }
         try store.spend(reading: elements.count * options.outputs.count)
+        let lookups = options.outputs.count { if case .key = $0 { true } else { false } }
+        try store.requireSmallReply(KeyPattern.lookupBytes * lookups * elements.count)
         var (values, byteCount) = ([ByteSlice?](), 0)
         for element in elements {
             for pattern in options.outputs {
@@ -110,6 +115,9 @@ extension CompoundCommand {
         by pattern: KeyPattern,
         isAlphabetic: Bool
     ) throws(CommandError) -> [ByteSlice] {
+        if case .key = pattern {
+            try store.requireSmallReply(KeyPattern.lookupBytes * elements.count)
+        }
         let depth = Int.bitWidth - elements.count.leadingZeroBitCount
         var items: [(number: Double, text: ByteSlice, element: ByteSlice)] = []
         items.reserveCapacity(elements.count)

@@ -90,7 +90,7 @@ extension MirrorError {
 
     static let valueTooLarge = MirrorError.blocked(
         "a key and its value are too large for the target: raise its --max-request-bytes above the source's, "
-            + "and its --memory to 32 times that"
+            + "and its --memory to 64 times that"
     )
 
     /// A copy cannot shrink while it is full, since each of its writes also stores the checkpoint.

@@ -55,11 +55,11 @@ public struct MemoryBudget: Sendable, Equatable {
     /// The log that a keyspace keeps before it takes a snapshot, and so replays after a crash.
     public let logBytes: Int
 
-    /// One etcd request, whose value is held about eight times on its way.
-    public var requestBytesMax: Int { totalBytes / 32 }
+    /// One etcd request, whose value is held over ten times on its way through the JSON gateway.
+    public var requestBytesMax: Int { totalBytes / 64 }
 
     /// etcd requests that have arrived in part.
-    public var etcdRequestBytes: Int { min(2 * requestBytesMax, Self.bufferBytesMax) }
+    public var etcdRequestBytes: Int { min(totalBytes / 16, Self.bufferBytesMax) }
 
     /// Each kind of buffer or cache that is kept for clients.
     public var bufferBytes: Int { min(totalBytes / 8, Self.bufferBytesMax) }

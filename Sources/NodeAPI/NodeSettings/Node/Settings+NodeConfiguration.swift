@@ -194,7 +194,7 @@ extension Settings {
         if node.requestBytesMax > requestBytesMax {
             node.requestBytesMax = requestBytesMax
             let message =
-                "requests are limited to \(requestBytesMax >> 20) MiB, which is 1/32 of the node's "
+                "requests are limited to \(requestBytesMax >> 20) MiB, which is 1/64 of the node's "
                 + "memory: give it more for larger ones"
             node.warnings.append(
                 SettingWarning(setting: Setting.requestBytes.flag, message: message)
