@@ -53,7 +53,9 @@ struct RequestFrames {
         let dropped = min(skimmer?.awaitedCount ?? 0, rest.count)
         skimmer?.awaitedCount -= dropped
         rest = rest.dropFirst(dropped)
-        let count = min(wanted - body.count, rest.count)
+        // A tunnel delivers a batch in one piece, which must not be copied before it is dropped.
+        let stepBytes = skimmer == nil ? rest.count : Limits.bytesPerBufferMax
+        let count = min(wanted - body.count, rest.count, stepBytes)
         // Doubling would take up to twice what is kept of the request.
         if case let needed = body.count + count, needed > body.capacity {
             let kept = skimmer.map { max($0.bytesMax, needed) + Limits.bytesPerBufferMax } ?? wanted
@@ -77,6 +79,6 @@ struct RequestFrames {
         wanted = Int(length)
         if wanted > produceBytesMax { skimmer = ProduceSkimmer(bytesMax: produceBytesMax) }
         // A client must not be able to allocate memory just by announcing a length.
-        body.reserveCapacity(min(wanted, max(rest.count, provenBytes)))
+        body.reserveCapacity(min(wanted, produceBytesMax, max(rest.count, provenBytes)))
     }
 }
