@@ -5,6 +5,7 @@ without an error. Those that stall may be disconnected, and must not keep others
 """
 
 import os
+import select
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -226,26 +227,35 @@ def test_many_stalled_clients_hold_little(site, name, forwards):
     stall(site, name, forwards, clients=400)
 
 
+def assert_one_is_closed(*connections):
+    closed, _, _ = select.select([each.socket for each in connections], [], [], 60)
+    assert closed[0].recv(1) == b""
+
+
 def test_a_stalled_client_makes_way_for_one_that_waits(site):
     node = site.nodes[0]
-    with site.connect(node) as stalled, site.connect(node) as other:
-        stalled.socket.sendall(b"PING\r\n" + encode(b"ECHO", LARGEST)[:1_000])
-        assert stalled.read() == ("+", b"PONG")
+    with site.connect(node) as first, site.connect(node) as second, site.connect(node) as other:
+        # The second overdraws the buffers.
+        for stalled in first, second:
+            stalled.socket.sendall(b"PING\r\n" + encode(b"ECHO", LARGEST)[:1_000])
+            assert stalled.read() == ("+", b"PONG")
         assert other.call("ECHO", LARGEST) == ("$", LARGEST)
-        assert stalled.file.read() == b""
+        assert_one_is_closed(first, second)
 
 
 @pytest.mark.long
-def test_a_slow_upload_succeeds_while_nobody_waits(site):
+def test_slow_uploads_succeed_while_nobody_waits(site):
     request = encode(b"ECHO", LARGEST)
-    with site.connect(site.nodes[0]) as slow:
-        # It takes longer than the 6 s after which a stalled one is closed.
+    with site.connect(site.nodes[0]) as first, site.connect(site.nodes[0]) as second:
+        # Together they exceed the buffers, and take longer than the 6 s after which a stalled one is closed.
         for start in range(0, len(request), MIB // 4):
-            slow.socket.sendall(request[start : start + MIB // 4])
             time.sleep(0.4)
-        assert slow.read() == ("$", LARGEST)
-        slow.socket.sendall(request[:1_000])
-        assert slow.file.read() == b""
+            for slow in first, second:
+                slow.socket.sendall(request[start : start + MIB // 4])
+        assert [first.read(), second.read()] == [("$", LARGEST)] * 2
+        for slow in first, second:
+            slow.socket.sendall(request[:1_000])
+        assert_one_is_closed(first, second)
 
 
 def test_idle_time_does_not_count_against_a_large_request(site):

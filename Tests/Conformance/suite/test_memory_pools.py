@@ -154,6 +154,7 @@ def test_one_value_or_batch_follows_the_memory(make_cluster):
             grow()
     with pytest.raises(redis.RedisError):
         cache.mset({"k": bytes(3 * MIB), "new": bytes(3 * MIB)})
+    cache = cache_of(cluster.nodes[0])
     assert (cache.strlen("k"), cache.exists("new")) == (4 * MIB, 0)
 
     client.put(b"k", bytes(2 * MIB - 100))

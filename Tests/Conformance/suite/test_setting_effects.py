@@ -60,7 +60,7 @@ def test_each_keyspace_tenant_and_registry_setting_has_a_test(api):
     update = document["paths"]["/tenants/{name}"]["patch"]["requestBody"]["content"]["application/json"]
     accepted = {
         "keyspace": set(schemas["KeyspaceResource"]["properties"]) - {"name"},
-        "tenant": update["schema"]["properties"],
+        "tenant": schemas[update["schema"]["$ref"].rpartition("/")[2]]["properties"],
         "quota": schemas["QuotaName"]["enum"],
         "registry": tables()["registry_settings"],
     }
