@@ -73,7 +73,11 @@ public final class KafkaSession: ProtocolSession {
         var frames = RequestFrames()
         swap(&frames, &self.frames)
         frames.bytesMax = caller.needsLogin ? limits.loginBytes : limits.requestBytes
-        frames.produceBytesMax = context.shared.settings.produceBytesMax(for: caller.holder)
+        // A restore has no smaller batches to send, so it may take most of the buffers.
+        frames.produceBytesMax =
+            caller.isInternal
+            ? context.shared.settings.bufferBytesMax / 8 * 7
+            : context.shared.settings.produceBytesMax(for: caller.holder)
         do throws(RequestFrames.BadLength) {
             try frames.receive(bytes) { caller.accept(.frame($0), arrivedAt: now) }
         } catch {
