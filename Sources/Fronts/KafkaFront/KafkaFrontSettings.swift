@@ -54,8 +54,12 @@ public struct KafkaFrontSettings: Sendable {
 }
 
 extension KafkaFrontSettings {
-    /// What a holder can buffer on a node that is full: connections leave half free, and so does a tenant.
-    func produceBytesMax(for holder: BudgetHolder) -> Int {
-        bufferBytesMax / (holder == .soleTenant ? 2 : 4)
+    /// A restore or a mirror wraps the largest batch in an envelope, so it may send a little more.
+    func produceBytesMax(for holder: BudgetHolder, isInternal: Bool) -> Int {
+        let bytes = MemoryPools.produceBytesMax(
+            ofTotal: pools.totalBytes,
+            isDivided: holder != .soleTenant
+        )
+        return isInternal ? bytes + bytes / 8 : bytes
     }
 }

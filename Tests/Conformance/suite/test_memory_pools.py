@@ -38,7 +38,18 @@ from harness.tiering import TIERED
 from harness.values import compact, key, retry
 from test_key_memory import MIB, NO_SPACE, OPEN_API, fill, free, status_mib
 from test_repeated_writes import ask, request
-from test_working_memory import KEYS, LARGE, expanding_batch, get, get_and_write, large, one, page, txn
+from test_working_memory import (
+    KEYS,
+    LARGE,
+    expanding_batch,
+    get,
+    get_and_write,
+    large,
+    one,
+    page,
+    reset_peak,
+    txn,
+)
 
 MARGIN = 1.15
 OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR, DELETE_GROUPS = 8, 9, 10, 42
@@ -162,17 +173,27 @@ def test_one_value_or_batch_follows_the_memory(make_cluster):
         client.put(b"k", bytes(2 * MIB + 100))
 
 
-def test_a_producer_of_too_many_batches_at_once_delivers_them_all(make_cluster):
+@pytest.mark.parametrize("acks", [0, -1])
+def test_a_producer_of_too_many_batches_at_once_delivers_them_all(make_cluster, acks):
     cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB")
     create_topic(cluster, "t", 20)
     producer = KafkaProducer(
-        bootstrap_servers=cluster.bootstrap, max_request_size=32 * MIB, batch_size=MIB, linger_ms=2_000
+        bootstrap_servers=cluster.bootstrap,
+        max_request_size=32 * MIB,
+        batch_size=MIB,
+        linger_ms=2_000,
+        acks=acks,
+        enable_idempotence=acks != 0,
     )
     with closing(producer):
         values = [b"%02d" % number + LARGE[:900_000] for number in range(40)]
         sent = [producer.send("t", value, partition=number % 20) for number, value in enumerate(values)]
-        assert [each.get(120).offset for each in sent] == [0] * 20 + [1] * 20
-    assert sorted(message.value() for message in consume(cluster, "t")) == values
+        assert all(each.get(120) for each in sent)
+        wait_until(lambda: len(consume(cluster, "t")) >= len(values), "all records")
+    found = sorted(
+        (message.offset(), message.partition(), message.value()) for message in consume(cluster, "t")
+    )
+    assert [value for *_, value in found] == values
 
 
 def test_a_larger_value_of_a_node_that_had_more_memory_stays_readable(make_cluster):
@@ -184,7 +205,9 @@ def test_a_larger_value_of_a_node_that_had_more_memory_stays_readable(make_clust
     assert wait_until(lambda: cache_of(node).get("k"), "the value", ignore=redis.RedisError) == bytes(
         16 * MIB
     )
-    assert len(cache_of(node).lmove("jobs", "taken")) == 11 * MIB
+    with pytest.raises(redis.ResponseError, match="maximum allowed size"):
+        cache_of(node).lmove("jobs", "taken")
+    assert len(cache_of(node).lpop("jobs")) == 11 * MIB
 
 
 @pytest.mark.long
@@ -225,17 +248,26 @@ def test_commands_on_a_large_durable_key_take_turns(make_cluster):
         assert list(pool.map(union, range(8))) == [count] * 8
     print(f"peak memory {peak_mib(node)}")
     assert peak_mib(node) <= 128 * MARGIN
-    with pytest.raises(redis.ResponseError, match="read less at a time"):
+    with pytest.raises(redis.ResponseError, match="less at a time"):
         cache.sort("k", by="weight:*")
 
 
-def test_a_full_node_returns_what_it_deletes(make_cluster):
-    client = make_cluster(1, flags=["--memory", "128MiB"]).etcd()
+@pytest.mark.parametrize("key_bytes, count", [(MIB, 30), pytest.param(1_000, 27_000, marks=pytest.mark.long)])
+def test_a_full_node_returns_what_it_deletes(make_cluster, key_bytes, count):
+    cluster = make_cluster(1, flags=["--memory", "128MiB"])
+    client, step = cluster.etcd(), min(100, MIB // key_bytes)
     with pytest.raises(grpc.RpcError, match="space exceeded"):
-        for number in range(100):
-            client.put((b"k/%03d" % number).ljust(MIB), b"")
-    deletion = rpc.DeleteRangeRequest(key=b"k/", range_end=b"k/030", prev_kv=True)
-    assert len(client.kv.DeleteRange(deletion).prev_kvs) == 30
+        for start in range(0, 100_000, step):
+            keys = [(b"k/%05d" % number).ljust(key_bytes) for number in range(start, start + step)]
+            client.kv.Txn(
+                rpc.TxnRequest(success=[rpc.RequestOp(request_put=rpc.PutRequest(key=k)) for k in keys])
+            )
+    before = status_mib(cluster.nodes[0], "RssAnon")
+    reset_peak(cluster.nodes[0])
+    deletion = rpc.DeleteRangeRequest(key=b"k/", range_end=b"k/%05d" % count, prev_kv=True)
+    assert len(client.kv.DeleteRange(deletion).prev_kvs) == count
+    # A second copy of the keys would take 27 MiB or more.
+    assert peak_mib(cluster.nodes[0]) - before < 25
 
 
 def test_a_response_that_a_full_node_can_never_hold_is_not_retriable(make_cluster):
@@ -347,7 +379,9 @@ def test_full_coordinators_are_backed_up_and_restored(make_cluster, metadata_byt
     contents = json.loads(cluster.cli("backup", "show", "latest", "-o", "json").stdout)
     assert [item["groups"] for item in contents["items"] if item["name"] == "t"] == [errors.count(0) + 1]
     print(f"peak memory {peak_mib(cluster.nodes[0])} after backups of {errors.count(0)} groups")
-    cluster.cli("backup", "restore", "latest", "--topic", "t", "--replace", "--dry-run", timeout=300)
+    for option in "--dry-run", "--yes":
+        done = cluster.cli("backup", "restore", "latest", "--topic", "t", "--replace", option, check=False)
+        assert done.returncode == 1 and "offsets do not fit in memory" in done.stdout + done.stderr
     cluster.cli("topic", "delete", "t", "--yes")
     cluster.cli("trash", "purge", "t", "--yes")
     cluster.cli("backup", "restore", "latest", "--topic", "t", timeout=300)
@@ -359,20 +393,24 @@ def test_full_coordinators_are_backed_up_and_restored(make_cluster, metadata_byt
 
 
 @pytest.mark.long
-def test_a_restore_of_batches_that_no_node_can_take_fails_at_once(make_cluster):
+@pytest.mark.parametrize("megabytes, fits", [(7, True), (12, False), (25, False)])
+def test_a_restore_replaces_only_what_every_node_can_take(make_cluster, megabytes, fits):
     cluster = make_cluster(3, start=False)
     start_open(cluster, *encrypt_and_back_up(cluster))
     create_topic(cluster, "t", 3, config={"max.message.bytes": str(32 * MIB)})
     producer = KafkaProducer(bootstrap_servers=cluster.bootstrap, max_request_size=32 * MIB)
     with closing(producer):
         for index in range(3):
-            producer.send("t", os.urandom(20 * MIB), partition=index).get(60)
+            producer.send("t", os.urandom(megabytes * MIB), partition=index).get(60)
     cluster.cli("backup", "create", timeout=120)
     for node in cluster.nodes:
         node.flags += ["--memory", "128MiB"]
         node.restart()
-    done = cluster.cli("backup", "restore", "latest", "--topic", "t", "--as", "u", check=False, timeout=60)
-    assert done.returncode == 1 and "raise its --memory" in done.stdout + done.stderr
+    for option in "--dry-run", "--yes":
+        done = cluster.cli("backup", "restore", "latest", "--topic", "t", "--replace", option, check=False)
+        assert (done.returncode == 0) == fits
+        assert ("raise --memory" in done.stdout + done.stderr) != fits
+    assert len(consume(cluster, "t")) == 3
 
 
 @pytest.mark.long

@@ -84,6 +84,47 @@ import Testing
         #expect(found == kept.map { Array($0.dropFirst(4)) })
         #expect(stubs.map { DroppedBatch($0)?.isFirst } == [true, false])
     }
+
+    @Test(arguments: [3, 8, 9, 13] as [Int16], [1, 7, 1_000, 1 << 20])
+    func aProduceRequestWithoutAResponseIsSplitInstead(version: Int16, step: Int) throws {
+        func frame(_ topics: [(name: ByteSlice, batches: [(Int32, ByteSlice)])]) -> [UInt8] {
+            let topics = topics.map { name, batches in
+                ProduceRequest.Topic(
+                    name: name,
+                    partitions: batches.map { .init(index: $0, records: RecordsPayload([$1])) }
+                )
+            }
+            var writer = KafkaWriter()
+            writer.request(
+                ProduceRequest(acks: 0, topics: topics),
+                KafkaRequestHeader(api: .produce, version: version, correlationID: 1, clientID: "c")
+            )
+            return writer.joined().array
+        }
+        let large = ByteSlice([UInt8](repeating: 7, count: 11_000))
+        let half = large[0..<6_000]
+        // The count of 200 partitions takes two bytes in the flexible versions, and those of its parts one.
+        let tiny = (10..<210).map { (Int32($0), "x" as ByteSlice) }
+        let bytes = frame([
+            ("t", [(0, half)] + tiny[..<100] + [(1, half)] + tiny[100...]),
+            ("u", [(0, half), (1, large), (2, "y")]), ("v", [(0, half)]),
+        ])
+        var (frames, found) = (RequestFrames(), [[UInt8]]())
+        frames.produceBytesMax = 10_000
+        for start in stride(from: 0, to: bytes.count, by: step) {
+            try bytes[start...].prefix(step).withUnsafeBytes {
+                try frames.receive($0) { found.append($0.array) }
+            }
+        }
+        let stub = ByteSlice(DroppedBatch(head: large[0..<61], isFirst: true).bytes)
+        let parts = [
+            frame([("t", [(0, half)] + tiny[..<100])]), frame([("t", [(1, half)] + tiny[100...])]),
+            frame([("u", [(0, half)])]),
+            frame([("u", [(1, stub), (2, "y")]), ("v", [(0, half)])]),
+        ]
+        #expect(found == parts.map { Array($0.dropFirst(4)) })
+        #expect(frames.heldBytes == 0)
+    }
 }
 
 @Suite struct ReplyQueueTests {

@@ -115,7 +115,7 @@ let limitTables: [String: String] = [
     partitions | \(n: MartletController.Limits.partitionsOfTopicMax) per topic, \(n: MartletController.Limits.partitionsMax) per cluster (tested with 50,000) | INVALID_PARTITIONS
     replicas on a node | its [replica limit](../operations/memory.md#the-replica-limit) | POLICY_VIOLATION
     record batch | `max.message.bytes`, at most \(bytes: RecordLimits.batchBytesMax); \(bytes: MartletCompression.Limits.payloadBytesMax) decompressed, or 1/8 of the smallest `--memory` if that is less | MESSAGE_TOO_LARGE
-    Produce request | 1/16 of `--memory`, or 1/32 with several tenants | MESSAGE_TOO_LARGE for its first batch, and the retriable NOT_ENOUGH_REPLICAS for later ones
+    Produce request | 1/16 of `--memory`, or 1/32 with several tenants | MESSAGE_TOO_LARGE for its first batch, and the retriable NOT_ENOUGH_REPLICAS for later ones; with `acks=0` it is split
     invalid records listed per batch | \(n: RecordLimits.invalidRecordsReportedMax) | the rest are not listed
     records in a node's memory | `--record-memory-bytes` | producers wait for the disk; at \(n: PartitionLimits.recordMemoryExcess) times the limit, KAFKA_STORAGE_ERROR
     disk space | all but [the reserve](../operations/disk-full.md) | KAFKA_STORAGE_ERROR

@@ -11,8 +11,9 @@ extension KeySlot {
         let count = entry.container?.count ?? 0
         if isBounded {
             // No element has twice the usual overhead, so this rejects only what cannot fit.
-            try store.requireSmallReply(
-                entry.heapBytes - 2 * count * Container.elementOverheadBytes
+            try store.requireSmallCopy(
+                entry.heapBytes - 2 * count * Container.elementOverheadBytes,
+                of: "a copy of the key"
             )
             // This pays for restoring too, which must not fail halfway through a transaction's writes.
             try store.spend(changing: count, bytes: entry.heapBytes)
@@ -60,7 +61,7 @@ extension KeySlot {
         guard let payload = try contents(isBounded: isBounded)?.dump(keepsActiveTimes: true) else {
             return nil
         }
-        if isBounded { try store.requireSmallReply(payload.count) }
+        if isBounded { try store.requireSmallCopy(payload.count, of: "a copy of the key") }
         var writer = ByteWriter(capacity: 8 + payload.count)
         writer.integer(expiresAt)
         writer.slice(payload)

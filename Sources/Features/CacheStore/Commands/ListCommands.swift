@@ -54,10 +54,7 @@ extension KeySlot {
     mutating func insert(_ values: [ByteSlice], at index: Int?) throws(CommandError) -> Int {
         let container = try containerOrEmpty(of: .list)
         guard let list = container.list else { throw .wrongType }
-        // A stored element must be movable on a node that would not take it anew.
-        guard values.allSatisfy({ $0.count <= Store.valueBytesMax }) else {
-            throw .stringTooLarge(Store.valueBytesMax)
-        }
+        for value in values { try requireRoom(forString: value.count) }
         try requireRoom(
             values.reduce(list.byteCount) { $0 + $1.count + Container.elementOverheadBytes }
         )

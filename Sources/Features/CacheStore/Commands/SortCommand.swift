@@ -82,14 +82,17 @@ extension CompoundCommand {
         if options.isDescending { elements.reverse() }
         try store.spend(reading: elements.count * options.outputs.count)
         let lookups = options.outputs.count { if case .key = $0 { true } else { false } }
-        try store.requireSmallReply(KeyPattern.lookupBytes * lookups * elements.count)
+        try store.requireSmallCopy(
+            KeyPattern.lookupBytes * lookups * elements.count,
+            of: "the look-ups"
+        )
         var (values, byteCount) = ([ByteSlice?](), 0)
         for element in elements {
             for pattern in options.outputs {
                 let value = try value(at: pattern, for: element)
                 values.append(value)
                 byteCount += value?.count ?? 0
-                try store.requireSmallReply(byteCount + 32 * values.count)
+                try store.requireSmallCopy(byteCount + 32 * values.count, of: "the result")
             }
         }
         guard let destination = options.destination else {
@@ -116,7 +119,7 @@ extension CompoundCommand {
         isAlphabetic: Bool
     ) throws(CommandError) -> [ByteSlice] {
         if case .key = pattern {
-            try store.requireSmallReply(KeyPattern.lookupBytes * elements.count)
+            try store.requireSmallCopy(KeyPattern.lookupBytes * elements.count, of: "the look-ups")
         }
         let depth = Int.bitWidth - elements.count.leadingZeroBitCount
         var items: [(number: Double, text: ByteSlice, element: ByteSlice)] = []

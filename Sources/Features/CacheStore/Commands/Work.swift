@@ -31,6 +31,14 @@ extension Store {
         if byteCount > replyBytesMax { throw .replyTooLarge }
     }
 
+    /// Bounds what a command holds besides its reply by the same size; `what` names it in the error.
+    func requireSmallCopy(_ byteCount: Int, of what: String) throws(CommandError) {
+        guard byteCount > replyBytesMax else { return }
+        throw CommandError(
+            "ERR not executed: \(what) would take more than \(replyBytesMax) bytes; use less at a time"
+        )
+    }
+
     func requireSmallReply<Element>(
         of elements: some Sequence<Element>,
         size: (Element) -> Int

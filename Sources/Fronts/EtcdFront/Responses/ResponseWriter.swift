@@ -82,7 +82,7 @@ final class ResponseWriter {
         if call.isDirect { return calls.reply(call, response) }
         // The cache may evict the values while the response waits.
         if machine.inspect({ $0.valueLayout == nil }) || holdSpare(length, for: call) {
-            return begin(call, LargeResponse(response))
+            return begin(call, LargeResponse(response, isShared: true))
         }
         let latest = latest(machine, isWhole: false, isShort: true)
         run(call, RangeJob(request: request, latest: latest, isShort: true, allowsPage: false))
@@ -99,9 +99,9 @@ final class ResponseWriter {
         }
         if call.isDirect { return calls.reply(call, response) }
         calls.offload(call, to: .workers, as: .continuation) {
-            .success(SplicedMessage(response))
+            .success(LargeResponse(response))
         } then: { [unowned self] in
-            begin(call, LargeResponse($0))
+            begin(call, $0)
         }
     }
 
@@ -172,14 +172,14 @@ final class ResponseWriter {
         }
         let limit = encodedBytesMax(call)
         calls.offload(call, to: pool) {
-            make().flatMap { response -> Result<SplicedMessage, GRPCStatus> in
+            make().flatMap { response -> Result<LargeResponse, GRPCStatus> in
                 if let status = Self.sizeError(response.encodedLength, limit: limit) {
                     return .failure(status)
                 }
-                return .success(SplicedMessage(response))
+                return .success(LargeResponse(response))
             }
         } then: { [unowned self] in
-            if isAllowed() { begin(call, LargeResponse($0)) }
+            if isAllowed() { begin(call, $0) }
         }
     }
 
@@ -208,7 +208,7 @@ final class ResponseWriter {
                 }
                 calls.reply(call, response)
             case .page(let encoded) where holdSpare(encoded.count, for: call):
-                begin(call, LargeResponse(SplicedMessage(encoded: encoded)))
+                begin(call, LargeResponse(encoded: encoded))
             case .page:
                 var job = job
                 job.allowsPage = false
@@ -362,16 +362,13 @@ final class ResponseWriter {
 
     private func begin(_ call: Call, _ response: LargeResponse) {
         calls.sendHeaders(call)
-        if calls.sendBody(call, response.opening(), beginsMessage: true) { pump(call, response) }
+        if calls.sendBody(call, response.prefix, beginsMessage: true) { pump(call, response) }
     }
 
     private func pump(_ call: Call, _ response: LargeResponse) {
         var response = response
         while calls.isWritable(call) {
-            guard let piece = response.piece() else {
-                if calls.sendBody(call, response.closing()) { calls.end(call, .ok) }
-                return
-            }
+            guard let piece = response.take(Limits.pieceBytes) else { return calls.end(call, .ok) }
             guard calls.sendBody(call, piece) else { return }
         }
         guard isPaidFor(response, call) || hold(response.heldBytes, for: call) else { return }

@@ -73,11 +73,10 @@ public final class KafkaSession: ProtocolSession {
         var frames = RequestFrames()
         swap(&frames, &self.frames)
         frames.bytesMax = caller.needsLogin ? limits.loginBytes : limits.requestBytes
-        // A restore has no smaller batches to send, so it may take most of the buffers.
-        frames.produceBytesMax =
-            caller.isInternal
-            ? context.shared.settings.bufferBytesMax / 8 * 7
-            : context.shared.settings.produceBytesMax(for: caller.holder)
+        frames.produceBytesMax = context.shared.settings.produceBytesMax(
+            for: caller.holder,
+            isInternal: caller.isInternal
+        )
         do throws(RequestFrames.BadLength) {
             try frames.receive(bytes) { caller.accept(.frame($0), arrivedAt: now) }
         } catch {

@@ -15,7 +15,7 @@ struct RequestFrames {
     /// The largest valid request.
     var bytesMax = ConnectionLimits.builtIn.requestBytes
 
-    /// The bytes of a Produce request beyond which its batches are dropped.
+    /// The bytes of a Produce request beyond which it loses batches or is split.
     var produceBytesMax = Int.max
 
     /// The memory held for the incomplete request.
@@ -36,7 +36,7 @@ struct RequestFrames {
             if wanted == 0 {
                 try readHead(&rest)
             } else {
-                readBody(&rest)
+                readBody(&rest, take)
             }
             guard wanted > 0, body.count == wanted, skimmer?.awaitedCount ?? 0 == 0 else {
                 continue
@@ -49,7 +49,10 @@ struct RequestFrames {
         }
     }
 
-    private mutating func readBody(_ rest: inout Slice<UnsafeRawBufferPointer>) {
+    private mutating func readBody(
+        _ rest: inout Slice<UnsafeRawBufferPointer>,
+        _ take: (ByteSlice) -> Void
+    ) {
         let dropped = min(skimmer?.awaitedCount ?? 0, rest.count)
         skimmer?.awaitedCount -= dropped
         rest = rest.dropFirst(dropped)
@@ -63,7 +66,7 @@ struct RequestFrames {
         }
         body.append(contentsOf: rest.prefix(count))
         rest = rest.dropFirst(count)
-        wanted -= skimmer?.skim(&body, of: wanted) ?? 0
+        wanted -= skimmer?.skim(&body, of: wanted, take) ?? 0
     }
 
     private mutating func readHead(_ rest: inout Slice<UnsafeRawBufferPointer>) throws(BadLength) {

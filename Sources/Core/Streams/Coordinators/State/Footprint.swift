@@ -12,6 +12,11 @@ public enum CoordinatorItem: Sendable, Hashable {
         }
     }
 
+    /// The memory of a consumer group that has only these offsets.
+    public static func bytes(ofGroup id: ByteSlice, with commits: [OffsetCommit]) -> Int {
+        CoordinatorResource.stateBytes.cost(of: .group(id)) + Footprint.growth(by: commits, of: nil)
+    }
+
     /// A copy that does not keep a request in memory.
     public var compacted: CoordinatorItem {
         switch self {

@@ -56,6 +56,13 @@ public struct MemoryPools: Sendable {
     /// A quarter, which is free even beside a full pool for state.
     public static func largeWorkBytes(ofTotal totalBytes: Int) -> Int { totalBytes / 4 }
 
+    /// The batches of one Produce request that even a full node can buffer.
+    ///
+    /// A port has an eighth of the memory and leaves half of that free. So does a tenant, if it `isDivided`.
+    public static func produceBytesMax(ofTotal totalBytes: Int, isDivided: Bool) -> Int {
+        totalBytes / (isDivided ? 32 : 16)
+    }
+
     /// Whether so little is free that the allocator should return what it can.
     public func isShort(residentBytes: Int) -> Bool {
         residentBytes + extraMarginBytes > totalBytes / 16 * Self.shortSixteenths

@@ -87,11 +87,12 @@ struct TopicsCopier: Sendable {
     ///
     /// - Throws: `Interference` if records are gone, so that another cut is needed.
     func finish(at cut: ClusterCut, into contents: inout BackupCatalog.Tenant) async throws {
+        let commitTimes = cut.decisions.mapValues(\.time)
         let results = try await cluster.withStreams(in: tenant.id) { kafka in
             try await copies(in: cut.image, kafka)
                 .concurrentMap(limit: writer.transfers) {
                     (item: Copy) -> (GroupID, BackupCatalog.Partition?) in
-                    let partition = try await finish(item, at: cut)
+                    let partition = try await finish(item, at: cut, committing: commitTimes)
                     return (item.group, partition)
                 }
         }
@@ -110,7 +111,11 @@ struct TopicsCopier: Sendable {
     }
 
     /// Nil if the partition's topic is given up.
-    private func finish(_ item: Copy, at cut: ClusterCut) async throws -> BackupCatalog.Partition? {
+    private func finish(
+        _ item: Copy,
+        at cut: ClusterCut,
+        committing times: [ProducerID: Int64]
+    ) async throws -> BackupCatalog.Partition? {
         defer { job.finishPart(item.group) }
         guard let state = cut.partitions[item.group] else {
             preconditionFailure("a topic with a missing partition is omitted")
@@ -120,7 +125,7 @@ struct TopicsCopier: Sendable {
             var partition = try await item.copier.finish(
                 from: item.source,
                 end: state.end,
-                committing: cut.decisions.mapValues(\.time)
+                committing: times
             )
             partition?.date(by: state.timeline, compactedEnd: state.compactedEnd)
             if let partition { return partition }

@@ -100,7 +100,9 @@ struct PositionKeeper: Sendable {
             throw CLIError(
                 failure: "its topics were left as they are",
                 cause: "the group offsets that the backup lacks exceed \(Self.savedBytesMax) bytes",
-                fix: "delete unused groups, or restore one topic at a time with --topic"
+                fix: "delete unused groups"
+                    + (tenant.topics.count > 1
+                        ? ", or restore one topic at a time with --topic" : "")
             )
         }
         guard !restorer.isDryRun else { return }

@@ -75,6 +75,9 @@ struct RestorePreflight {
                 restorer.job.note("the backup is older than --to, and lacks the records in between")
             }
         }
+        let memory = MemoryPreflight(restorer: restorer, image: image)
+        remove(try await memory.topicsWithLargeBatches(in: plan.catalog))
+        try await memory.checkOffsets(in: plan.catalog)
         try RestoreLosses(restorer: restorer, plan: plan, access: access, image: image).approve(
             replacing: replaced,
             keeping: kept

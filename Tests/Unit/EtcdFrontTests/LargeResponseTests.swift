@@ -4,9 +4,9 @@ import Testing
 
 @testable import MartletEtcdFront
 
-@Suite struct SplicedMessageTests {
+@Suite struct LargeResponseTests {
     private func expectSameBytes(_ response: some WireMessage, limit: Int) {
-        var (message, writer) = (SplicedMessage(response), ByteWriter())
+        var (message, writer) = (LargeResponse(response), ByteWriter())
         while let piece = message.take(limit) {
             #expect(piece.count == min(limit, message.count - writer.count))
             writer.slice(piece)
@@ -14,7 +14,7 @@ import Testing
         #expect(writer.slice == response.encoded)
     }
 
-    @Test(arguments: [1, 127, 1 << 20])
+    @Test(arguments: [1, 20, 127, 200, 1 << 20])
     func piecesAddUpToTheUsualEncoding(limit: Int) {
         let pairs = [0, 127, 128, 129, 300].map { size in
             KeyValue(
