@@ -226,7 +226,6 @@ extension RaftObserver {
         groups[groupPlace].committed.append(
             ObservedEntry(term: term, payloadHash: written.payloadHash)
         )
-        entriesCommitted += 1
     }
 
     /// The term of the entry that a majority of disks holds at this index.

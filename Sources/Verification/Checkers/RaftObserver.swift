@@ -115,8 +115,6 @@ public struct RaftObserver: Sendable {
     /// Former members, as soon as anybody knew.
     var removed: [NodeID] = []
 
-    public internal(set) var entriesCommitted = 0
-
     /// How often a replica replaced entries that differed, or lost them to a snapshot.
     public internal(set) var suffixesCut = 0
     public internal(set) var suffixesLostToSnapshots = 0

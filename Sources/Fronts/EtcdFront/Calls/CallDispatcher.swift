@@ -57,7 +57,7 @@ final class CallDispatcher {
         let byFamily: [APIFamily: any CallHandler] = [
             .kv: kv, .watch: watch, .cluster: cluster,
             .lease: LeaseHandler(calls, responses, authenticator),
-            .auth: AuthHandler(calls, responses, authenticator),
+            .auth: AuthHandler(calls, responses),
             .maintenance: MaintenanceHandler(calls, responses),
             .keyspaces: KeyspacesHandler(calls, responses),
             .kafkaUsers: KafkaUsersHandler(calls, responses),

@@ -37,14 +37,12 @@ final class AuthHandler: CallHandler {
     private let calls: ActiveCalls
     private let context: ShardContext
     private let responses: ResponseWriter
-    private let authenticator: Authenticator
     private var queries = SlotMap<Query>()
 
     /// Verified logins whose token waits for the keyspace's first signing key.
     private var pendingLogins = SlotMap<Login>()
 
-    init(_ calls: ActiveCalls, _ responses: ResponseWriter, _ authenticator: Authenticator) {
-        self.authenticator = authenticator
+    init(_ calls: ActiveCalls, _ responses: ResponseWriter) {
         self.calls = calls
         self.responses = responses
         context = calls.context

@@ -32,7 +32,6 @@ final class SimulatedDisk: Disk {
 
     private(set) var isOff = false
 
-    private(set) var syncs = 0
     private(set) var holes = 0
 
     /// Called with the path and the bytes of every write, even one that fails.
@@ -184,7 +183,6 @@ final class SimulatedDisk: Disk {
     func sync(_ file: FileID) throws(DiskError) {
         let open = try find(file)
         try change(open.path, .sync)
-        syncs += 1
         if let fault = faults.syncFault {
             faults.syncFault = nil
             switch fault {

@@ -31,9 +31,6 @@ final class SimulatedObjectStore: SimulationComponent {
     let context: SimulationContext
     private(set) var objects: [String: (bytes: ByteSlice, modifiedAt: Int64)] = [:]
 
-    /// Requests that have not taken effect yet, and may still.
-    private(set) var inflightCount = 0
-
     /// Called after objects were deleted.
     var didDelete: ([String]) throws -> Void = { _ in }
     private var random: SeededGenerator
@@ -80,9 +77,7 @@ final class SimulatedObjectStore: SimulationComponent {
         guard fault != .requestLost else { return }
         let isSlow = fault == .appliedLate || fault == .delayed
         let delay = isSlow ? random.between(UInt64(50_000_000)...4_000_000_000) : latency
-        inflightCount += 1
         schedule(after: delay) { [self, fault] in
-            inflightCount -= 1
             let result = try execute(request, lying: fault == .lies)
             guard fault != .responseLost, fault != .appliedLate else { return }
             schedule(after: latency) { completion(result) }
