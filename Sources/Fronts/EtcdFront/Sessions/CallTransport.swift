@@ -1,7 +1,7 @@
 internal import MartletEtcdWire
 internal import MartletModel
 
-/// The wire protocol beneath a `ClientConnection`: gRPC over HTTP/2, or JSON over HTTP/1.
+/// What returns a `ClientConnection`'s responses: gRPC over HTTP/2, JSON over HTTP/1, or a direct call.
 ///
 /// The sending methods only buffer, and must not call the connection.
 protocol CallTransport: AnyObject {

@@ -50,7 +50,7 @@ final class ClientConnection: FlushableSession {
 
     private let messageBytesMax: Int
 
-    /// Whether this carries one call of the node itself, for a `DirectSession`.
+    /// Whether this carries one call of the node itself, for a `DirectTransport`.
     let isDirect: Bool
     let isService: Bool
 
@@ -516,7 +516,7 @@ extension ClientConnection {
         case .value(let response):
             guard let method = entries[call]?.method else { return }
             context.counters.noteSent(method)
-            (transport as? DirectSession)?.deliver(response)
+            (transport as? DirectTransport)?.deliver(response)
             countQueuedBytes()
         }
         entries[call]?.uncreditedBytes += output.cost

@@ -11,20 +11,20 @@ extension EtcdFront: KeyspaceOperations {
         _ request: DirectRequest,
         output: @escaping (DirectOutput) -> Void
     ) -> any DirectCall {
-        let session = DirectSession(request.kind, output)
-        session.start(request, on: self)
-        return session
+        let transport = DirectTransport(request.kind, output)
+        transport.start(request, on: self)
+        return transport
     }
 }
 
-/// The session of one direct call: it passes responses on as values, and runs the call's timer.
-final class DirectSession: DirectCall {
+/// The caller's end of one direct call: it passes responses on as values, and runs the call's timer.
+final class DirectTransport: DirectCall {
     private let kind: DirectRequest.Kind
 
     /// Nil once the call has ended.
     private var output: ((DirectOutput) -> Void)?
 
-    /// Nil after the flush that follows the end, so that any thread may release the session.
+    /// Nil after the flush that follows the end, so that any thread may release this.
     private var open: (front: EtcdFront, connection: ClientConnection)?
     private var call: SlotID?
 
@@ -116,7 +116,7 @@ final class DirectSession: DirectCall {
 }
 
 // Only the responses of a forwarded call arrive as bytes.
-extension DirectSession: CallTransport {
+extension DirectTransport: CallTransport {
     func sendHeaders(on stream: StreamID) {}
 
     func sendReply(on stream: StreamID, _ encode: (inout ByteWriter) -> Void) {
@@ -162,7 +162,7 @@ extension DirectSession: CallTransport {
         }
     }
 
-    // The connection ends the call, and with it the session.
+    // The connection ends the call, and with it this transport.
     func beginShutdown() {}
     func finishShutdown() {}
 }
