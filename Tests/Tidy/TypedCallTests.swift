@@ -27,7 +27,10 @@ struct TypedCallTests {
         // The checkers read errors as the manual describes them, independently of the product's table.
         layers: Set(SourceFile.sources.map(\.layer)).subtracting(["Verification"]),
         exempt: ["HistoryCheck"],
-        words: ["essage", "eason", "description", "summary", "error)", ".refused(", "text.has"],
+        words: [
+            "essage", "eason", "description", "summary", "error)", ".refused(", "text.has",
+            "= ErrorMapping.",
+        ],
         caught: [
             #"case _ where message.contains("compacted"):"#,
             #"guard APIError(error).message == "no leader" else {"#,
@@ -37,6 +40,7 @@ struct TypedCallTests {
             "status?.message.hasSuffix(text) == true", "message?.utf8.starts(with: known)",
             "refusals.contains(where: message.hasPrefix)", "reason.firstRange(of: setting) != nil",
             #"if case .error(let text) = reply, text.hasPrefix("BUSY") {"#,
+            "guard status == ErrorMapping.throttled else {", #"message.split(separator: "'")"#,
         ],
         spared: [
             "guard error.reason == .compacted else {", #"throw .refused(code, "no leader")"#,
@@ -48,19 +52,29 @@ struct TypedCallTests {
         return line.matches(of: subject).contains {
             line[$0.range.upperBound...].starts(with: test)
         }
+            || line.contains(/[!=]= ErrorMapping\./) || line.contains("message.split(")
             || line.contains(#".refused(_, ""#)
             || line.contains(/\.(?:error|rejected)\(let text\).* text\.has/)
     }
 
+    private static let textTable = LineRule(
+        name: "state an error's reason instead of looking its text up",
+        layers: layers,
+        words: ["code:"],
+        caught: ["throw ClientError.refused(code: 9, text)", "EtcdStatus(code: 9, message: text)"],
+        spared: ["EtcdStatus(reason, code: 9, message: text)", "ClientError(.notFound, text)"]
+    ) { $0.contains(/(?:refused|EtcdStatus)\(code:/) }
+
     /// The files that may read an error's text, and why.
     private static let textReaders = [
-        "EtcdStatus.swift": "the table of etcd's protocol, which tells errors apart by their text",
+        "EtcdStatus.swift": "the table for servers that state no reason, such as etcd",
         "EtcdWatch.swift": "a watch's cancellation has its gRPC code in its text",
         "ConnectionFailure.swift": "NIOSSL has BoringSSL's codes only as text",
         "ServiceError.swift": "S3 has one code for all causes of a denial",
         "KubernetesError.swift": "Kubernetes has no code for these",
         "Execution.swift": "SQLite has one code for all errors in a statement",
         "Connection+Admin.swift": "the admin API has one code for all denials; it selects advice",
+        "KafkaOptions.swift": "a suggestion takes the misspelled name from the text",
         "TopicReconciler.swift": "Kafka names the setting that it rejects only in the text",
     ]
 
@@ -96,7 +110,15 @@ struct TypedCallTests {
         #expect(names.sorted() == Self.textReaders.keys.sorted(), "\(Self.errorText.name)")
     }
 
-    @Test(arguments: [wireClient, protocolSession, errorText])
+    /// The exception decodes what a node of the previous release sends.
+    @Test func aNodeStatesTheReasonsOfItsOwnErrors() {
+        #expect(
+            namesOfFiles(breaking: Self.textTable) == ["ForwardedMessages.swift"],
+            "\(Self.textTable.name)"
+        )
+    }
+
+    @Test(arguments: [wireClient, protocolSession, errorText, textTable])
     func theRuleFindsWhatItShould(_ rule: LineRule) {
         for line in rule.caught + rule.spared {
             let faults = rule.faults(in: [SourceFile(layer: "Features", lines: [line])])

@@ -1,4 +1,5 @@
 public import MartletClientCore
+internal import MartletEtcdWire
 internal import MartletHost
 public import MartletModel
 
@@ -36,9 +37,8 @@ extension LossPlan {
     /// Ends one topic's pause, or all pauses; throws if the cluster's pause would still cover the topic.
     public init(resumingDeletion status: DescribeDeletionResponse, topic: String?) throws {
         guard topic == nil || status.reason.isEmpty else {
-            let failedPrecondition = 9
-            throw ClientError.refused(
-                code: failedPrecondition,
+            throw ClientError(
+                .failedPrecondition,
                 "martlet: deletion is paused in the whole cluster; resume it without naming a topic"
             )
         }

@@ -1,3 +1,5 @@
+internal import MartletModel
+
 /// The error with which a server ended a call.
 public struct EtcdStatus: Sendable, Equatable {
     /// What code should act on; `code` and `message` are for display.
@@ -7,26 +9,38 @@ public struct EtcdStatus: Sendable, Equatable {
     public let code: Int
     public let message: String
 
-    public init(_ reason: FailureReason, code: Int, message: String) {
+    /// Nil unless the reason is `noSpace` and the limit is not a quota.
+    public let shortage: Shortage?
+
+    /// What is full; the raw value is the status's detail.
+    public enum Shortage: String, Sendable {
+        case disk = "a node's disk is full"
+        case memory = "a node's memory for keys is full"
+    }
+
+    public init(_ reason: FailureReason, code: Int, message: String, shortage: Shortage? = nil) {
         self.reason = reason
         self.code = code
         self.message = message
+        self.shortage = shortage
     }
 
-    /// Classifies a status, whether it is a node's own or has arrived over the network.
+    /// A status that has arrived over the network, with the reason and detail that its sender has stated.
     ///
-    /// etcd uses one code for several errors, so its protocol identifies them by their text (`rpctypes`).
-    /// Only the start of a message counts, because the rest may quote a name that a user chose.
-    public init(code: Int, message: String) {
-        let row =
-            Self.reasons.first { $0.value.code == code && message.hasPrefix($0.key) }
-            ?? Self.reasons.first { $0.value.code != code && message.hasPrefix($0.key) }
-        self.init(row?.value ?? FailureReason(code: code), code: code, message: message)
+    /// etcd states none, and uses one code for several errors, which its protocol identifies by their text
+    /// (`rpctypes`). Only the start of a message counts, because the rest may quote a name that a user chose.
+    public init(code: Int, message: String, reason: String? = nil, detail: String? = nil) {
+        self.init(
+            reason.flatMap(FailureReason.init(rawValue:))
+                ?? Self.reasons.first { message.hasPrefix($0.key) }?.value
+                ?? FailureReason(code: code),
+            code: code,
+            message: message,
+            shortage: detail.flatMap(Shortage.init(rawValue:))
+        )
     }
 
-    /// The starts of the messages that say more than their codes.
-    ///
-    /// Of several matches, the first that has the status's code counts, or else the first.
+    /// The starts of the messages that say more than their codes; the first match counts.
     static let reasons: KeyValuePairs<String, FailureReason> = [
         "etcdserver: mvcc: required revision has been compacted": .compacted,
         "etcdserver: mvcc: database space exceeded": .noSpace,
@@ -41,15 +55,12 @@ public struct EtcdStatus: Sendable, Equatable {
         "etcdserver: invalid auth token": .unauthenticated,
         "etcdserver: revision of auth store is old": .unauthenticated,
         "etcdserver: permission denied": .permissionDenied,
-        "etcdserver: the user's permissions changed": .permissionsChanged,
         "etcdserver: rpc not supported for learner": .unsupportedByLearner,
         "etcdserver: can only promote a learner member which": .learnerNotReady,
         "etcdserver: can only promote a learner member": .notLearner,
-        "etcdserver: the member is promoted, but": .promotionIncomplete,
         "etcdserver: no leader": .noLeader,
         "etcdserver: request timed out": .proposalTimedOut,
         "etcdserver: unhealthy cluster": .unhealthyCluster,
-        "etcdserver: the keyspace is halted": .unavailable,
         // etcd passes these on from its libraries, with the code Unknown.
         "mvcc: required revision has been compacted": .compacted,
         "lease not found": .leaseNotFound,
@@ -58,19 +69,25 @@ public struct EtcdStatus: Sendable, Equatable {
         "grpc: received message": .messageTooLarge,
         "grpc: trying to send message larger": .responseTooLarge,
         "trying to send message larger": .responseTooLarge,
-        "martlet: the request was not executed, because it would return": .messageTooLarge,
-        "martlet: the write was applied at revision": .responseLost,
-        "martlet: nothing was reverted: the keys need": .requestTooLarge,
-        "martlet: nothing was reverted: the keys need": .noSpace,
-        "martlet: an import into this keyspace": .importInProgress,
-        "martlet: refusing to remove the member": .needsAcceptance,
-        "martlet: removing the member would lose": .removalLosesData,
+        // A watch's cancellation has only a text.
         "martlet: this member cannot read a value": .unavailable,
-        "martlet: no node with a replica": .unavailable,
+        // Martlet 0.2.0 states no reason either, and its callers must act on these.
+        "etcdserver: the member is promoted, but": .promotionIncomplete,
+        "martlet: an import into this keyspace": .importInProgress,
         "martlet: the node has not caught up": .unavailable,
-        "martlet: the cluster's authentication requirement": .unavailable,
-        "martlet: cannot get the keys of the token's issuer": .unavailable,
     ]
+}
+
+extension HTTP2Connection {
+    /// The failure in the headers or trailers that are being delivered.
+    public func failure(_ status: GRPCStatusCode, _ message: String) -> EtcdStatus {
+        EtcdStatus(
+            code: Int(status.rawValue),
+            message: message,
+            reason: currentHeader("martlet-reason")?.text,
+            detail: currentHeader("martlet-detail")?.text
+        )
+    }
 }
 
 // The parts of a message: "PREFIX: failure: detail" from etcd, "PREFIX: failure; fix" from Martlet.
@@ -88,18 +105,7 @@ extension EtcdStatus {
         }
     }
 
-    /// What is full, by the detail that ends the message.
-    public enum Shortage: String, Sendable, CaseIterable {
-        case disk = "a node's disk is full"
-        case memory = "a node's memory for keys is full"
-    }
-
     public var origin: Origin? { Origin(of: message) }
-
-    /// Nil unless the reason is `noSpace` and the limit is not a quota.
-    public var shortage: Shortage? {
-        reason == .noSpace ? Shortage.allCases.first { message.hasSuffix($0.rawValue) } : nil
-    }
 
     /// The message without the prefix of its origin.
     public var text: String { String(message.dropFirst(origin?.rawValue.count ?? 0)) }

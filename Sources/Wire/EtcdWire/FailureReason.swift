@@ -1,5 +1,7 @@
 /// Why a call to a keyspace or to the cluster failed.
-public enum FailureReason: Sendable {
+///
+/// Nodes send the raw values to clients and to each other, so a case that is renamed must keep its own.
+public enum FailureReason: String, Sendable {
     case invalid
     case requestTooLarge
     case tooManyOperations

@@ -7,7 +7,6 @@ import Testing
 
 @testable import MartletEtcdFront
 
-/// A message that is reworded without its row in `EtcdStatus` would lose its reason.
 @Suite struct FailureReasonTests {
     private typealias Errors = ErrorMapping
 
@@ -58,5 +57,60 @@ import Testing
             (Errors.unknown(keyspace: "etcdserver: too many requests"), .notFound),
         ]
         for (status, reason) in cases { #expect(status.reason == reason, "\(status.message)") }
+    }
+
+    @Test func aClientGetsTheReasonThroughANodeWithoutAReplica() throws {
+        let cluster = try ForwardingCluster()
+        let client = try TestClient(cluster.origin)
+        let replies = try [PutRequest(key: "a"), PutRequest(key: "a", lease: 7)].map {
+            try cluster.finish(cluster.start(.put, $0, by: client), of: client)
+        }
+        #expect(replies.map(\.reason) == [nil, "leaseNotFound"])
+    }
+
+    private func forward(_ status: GRPCStatus, statesReason: Bool) throws -> GRPCStatus? {
+        let sent = ForwardedResponse(
+            call: 1,
+            content: .output(.end(status)),
+            statesReason: statesReason
+        )
+        guard
+            case .output(.end(let received)) = try ForwardedResponse(decoding: sent.encoded).content
+        else { return nil }
+        return received
+    }
+
+    @Test func aForwardedStatusKeepsItsReasonWhateverItsText() throws {
+        for detail in [nil, "a cause"] {
+            let status = GRPCStatus(reason: .responseLost, etcd: "no leader").with(detail: detail)
+            let received = try #require(try forward(status, statesReason: true))
+            #expect(received == status && received.isEtcdError)
+            #expect(received.reason == .responseLost && received.detail == detail)
+        }
+    }
+
+    @Test func aStatusOfThePreviousReleaseIsNeverTakenForARejectionByMistake() throws {
+        let cases: [(GRPCStatus, FailureReason)] = [
+            (Errors.noLeader, .noLeader), (Errors.notCaughtUp, .unavailable),
+            (Errors.status(of: ImportError.inProgress), .importInProgress),
+            (Errors.votesMissing(in: 2), .promotionIncomplete),
+            (
+                Errors.status(of: .responseLost(revision: 1, .tooLarge(bytesMax: 1))),
+                .outcomeUnknown
+            ),
+        ]
+        for (status, reason) in cases {
+            #expect(try forward(status, statesReason: false)?.reason == reason)
+        }
+    }
+
+    @Test func anOriginOfThePreviousReleaseGetsNothingAfterTheMessage() throws {
+        var open = ForwardedRequest.Open(path: "/", metadata: StoredCallMetadata())
+        open.readsReasons = false
+        let request = ForwardedRequest(call: 1, content: .open(open))
+        #expect(try ForwardedRequest(decoding: request.encoded) == request)
+        let end = CallOutput.end(GRPCStatus(.notFound, "a"))
+        let response = ForwardedResponse(call: 1, content: .output(end), statesReason: false)
+        #expect(response.encoded.array == [1, 5, 5, 1, 97])
     }
 }

@@ -9,6 +9,9 @@ final class TestClient: HTTP2EventSink {
         var messages: [ByteSlice] = []
         var status: GRPCStatusCode?
         var message = ""
+
+        /// The trailer `martlet-reason`.
+        var reason: String?
         var httpStatus = 0
         var isReset = false
         var reader = GRPCMessageReader(limit: .max)
@@ -142,6 +145,7 @@ final class TestClient: HTTP2EventSink {
         guard head.endStream else { return }
         replies[stream]?.status = head.grpcStatus
         replies[stream]?.message = head.grpcMessage
+        replies[stream]?.reason = http.currentHeader("martlet-reason")?.text
     }
 
     func bodyReceived(_ stream: StreamID, _ bytes: UnsafeRawBufferPointer, endStream: Bool) {
@@ -159,6 +163,7 @@ final class TestClient: HTTP2EventSink {
     func trailersReceived(_ stream: StreamID, _ trailers: ResponseTrailers) {
         replies[stream]?.status = trailers.grpcStatus
         replies[stream]?.message = trailers.grpcMessage
+        replies[stream]?.reason = http.currentHeader("martlet-reason")?.text
     }
 
     func streamReset(_ stream: StreamID, _ code: HTTP2ErrorCode) {

@@ -30,6 +30,12 @@ struct EtcdStatusTests {
         }
     }
 
+    @Test func aStatedReasonOutranksTheTextUnlessItIsUnknown() {
+        let text = "etcdserver: no leader"
+        #expect(EtcdStatus(code: 14, message: text, reason: "responseLost").reason == .responseLost)
+        #expect(EtcdStatus(code: 14, message: text, reason: "ofALaterRelease").reason == .noLeader)
+    }
+
     @Test func aMessageIsSplitIntoItsParts() {
         let own = EtcdStatus(code: 5, message: "martlet: no keyspace a; create it; or not")
         #expect(own.origin == .martlet && own.text == "no keyspace a; create it; or not")
@@ -40,6 +46,8 @@ struct EtcdStatusTests {
 
         let full = "etcdserver: mvcc: database space exceeded"
         #expect(EtcdStatus(code: 8, message: full).shortage == nil)
-        #expect(EtcdStatus(code: 8, message: full + ": a node's disk is full").shortage == .disk)
+        #expect(
+            EtcdStatus(code: 8, message: full, detail: "a node's disk is full").shortage == .disk
+        )
     }
 }

@@ -230,7 +230,7 @@ struct KV: AsyncParsableCommand {
                 case .idle: break
                 case .compacted(let oldest):
                     let reason = "the revision was compacted; the oldest available is \(oldest)"
-                    throw ClientError.refused(code: 11, reason)
+                    throw ClientError(.compacted, reason)
                 }
                 try Output.check()
             }

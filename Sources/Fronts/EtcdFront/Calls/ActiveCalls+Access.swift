@@ -129,7 +129,7 @@ extension ActiveCalls {
             context.countRequest(of: call, cost.transfer)
             return true
         }
-        guard status == ErrorMapping.throttled else {
+        guard status.reason == .throttled else {
             interrupt(call, status)
             return false
         }

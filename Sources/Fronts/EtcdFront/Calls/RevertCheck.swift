@@ -32,7 +32,7 @@ struct RevertCheck: Sendable {
             let size = "martlet: nothing was reverted: the keys need \(plan.cost) bytes"
             guard plan.cost <= bytesMax else {
                 let text = "\(size), and one revert may write \(bytesMax); choose a narrower prefix"
-                return .failure(GRPCStatus(.invalidArgument, text))
+                return .failure(GRPCStatus(reason: .requestTooLarge, text))
             }
             // Unlike a put, it raises no alarm, which would stop all other writes.
             let room = quotaBytes.map { max(0, $0 - keyspace.byteCount) } ?? .max
@@ -40,7 +40,7 @@ struct RevertCheck: Sendable {
                 let text =
                     "\(size), and the quota has room for \(room); compact to revision "
                     + "\(request.toRevision), or raise --quota-backend-bytes"
-                return .failure(GRPCStatus(.resourceExhausted, text))
+                return .failure(GRPCStatus(reason: .noSpace, text))
             }
             return .success(plan)
         }

@@ -15,7 +15,7 @@ extension ErrorMapping {
 
     /// The session and the executing half disagree on the requirement; clients retry on `Unavailable`.
     static let securityChanged = GRPCStatus(
-        .unavailable,
+        reason: .unavailable,
         "martlet: the cluster's authentication requirement has just changed; retry the request"
     )
 
@@ -28,17 +28,14 @@ extension ErrorMapping {
 
     /// The request had no effect.
     static let notCaughtUp = GRPCStatus(
-        .unavailable,
+        reason: .unavailable,
         "martlet: the node has not caught up with the cluster; retry, or use another node"
     )
 
     static let issuerUnavailable = GRPCStatus(
-        .unavailable,
+        reason: .unavailable,
         "martlet: cannot get the keys of the token's issuer; retry the request"
     )
-
-    /// A quota is used up or the shard is overloaded; the gateway maps the code to HTTP 429.
-    static let throttled = tooManyRequests.with(code: .resourceExhausted)
 
     /// The error for a caller whose credential does not identify anyone.
     static func rejection(of caller: Caller) -> GRPCStatus {
@@ -54,7 +51,7 @@ extension ErrorMapping {
 extension GRPCStatus {
     /// Whether the call failed authentication or authorization.
     var isDenial: Bool {
-        code == .permissionDenied || code == .unauthenticated || self == ErrorMapping.notLoggedIn
-            || self == ErrorMapping.authenticationFailed
+        code == .permissionDenied || code == .unauthenticated
+            || code == .invalidArgument && [.loginRequired, .authenticationFailed].contains(reason)
     }
 }

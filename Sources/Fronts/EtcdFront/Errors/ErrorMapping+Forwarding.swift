@@ -14,7 +14,7 @@ extension ErrorMapping {
     )
 
     static let noReplicaAvailable = GRPCStatus(
-        .unavailable,
+        reason: .unavailable,
         "martlet: no node with a replica of the keyspace is available; see martlet cluster health"
     )
 }

@@ -6,7 +6,7 @@ extension ErrorMapping {
         switch error {
         case .inProgress:
             GRPCStatus(
-                .failedPrecondition,
+                reason: .importInProgress,
                 "martlet: an import into this keyspace has not finished; wait for it, run it again, "
                     + "or discard it with martlet keyspace abort-import NAME"
             )

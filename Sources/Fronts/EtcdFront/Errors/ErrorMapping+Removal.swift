@@ -6,7 +6,7 @@ internal import MartletModel
 extension ErrorMapping {
     static func removalLoses(_ groups: [String]) -> GRPCStatus {
         GRPCStatus(
-            .failedPrecondition,
+            reason: .removalLosesData,
             "martlet: removing the member would lose partitions that have no live majority: \(groups.abridged(to: Limits.lostGroupsNamedMax)); "
                 + "start the nodes that are down, or accept the loss with martlet cluster remove NAME --accept offline-partitions"
         )
@@ -16,7 +16,7 @@ extension ErrorMapping {
     static func removalRefused(of member: NodeID, _ risks: [RemovalRisk]) -> GRPCStatus {
         let flags = risks.map { " --accept \($0.name)" }.joined()
         return GRPCStatus(
-            .failedPrecondition,
+            reason: .needsAcceptance,
             "martlet: refusing to remove the member: "
                 + risks.map(\.finding).joined(separator: ", and ") + "; "
                 + Set(risks.map(\.fix)).sorted().joined(separator: "; ")

@@ -4,6 +4,8 @@ internal import MartletGroups
 internal import MartletKeyspace
 
 /// etcd's errors, word for word: clients tell them apart by the message (etcd's rpctypes).
+///
+/// An error that means more than its gRPC code states its `FailureReason`, for Martlet's own callers.
 enum ErrorMapping {
     static func status(of error: KeyspaceError) -> GRPCStatus {
         switch error {
@@ -11,16 +13,18 @@ enum ErrorMapping {
         case .keyNotFound: invalid("key not found")
         case .valueProvided: invalid("value is provided")
         case .leaseProvided: invalid("lease is provided")
-        case .tooManyOperations: invalid("too many operations in txn request")
+        case .tooManyOperations:
+            GRPCStatus(reason: .tooManyOperations, etcd: "too many operations in txn request")
         case .duplicateKey: invalid("duplicate key given in txn request")
         case .invalidSortOption: invalid("invalid sort option")
-        case .requestTooLarge: invalid("request is too large")
-        case .compacted: outOfRange("mvcc: required revision has been compacted")
+        case .requestTooLarge: GRPCStatus(reason: .requestTooLarge, etcd: "request is too large")
+        case .compacted:
+            GRPCStatus(reason: .compacted, etcd: "mvcc: required revision has been compacted")
         case .futureRevision:
             outOfRange("mvcc: required revision is a future revision")
         case .leaseTTLTooLarge: outOfRange("too large lease TTL")
-        case .leaseNotFound: GRPCStatus(.notFound, etcd: "requested lease not found")
-        case .leaseExists: failed("lease already exists")
+        case .leaseNotFound: GRPCStatus(reason: .leaseNotFound, etcd: "requested lease not found")
+        case .leaseExists: GRPCStatus(reason: .leaseExists, etcd: "lease already exists")
         case .noSpace: noSpace
         case .corrupt: corrupt
         case .readOnly:
@@ -37,7 +41,7 @@ enum ErrorMapping {
         case .responseLost(let revision, let cause): responseLost(at: revision, cause)
         case .value(.tooLarge(let bytesMax)):
             GRPCStatus(
-                .resourceExhausted,
+                reason: .responseTooLarge,
                 "trying to send message larger than max (over \(bytesMax) bytes from disk); "
                     + "read it in parts with a limit, or by RangeStream"
             )
@@ -54,14 +58,14 @@ enum ErrorMapping {
                     + "(docs/operations/damaged-data.md)"
             }
         return GRPCStatus(
-            .unavailable,
+            reason: .responseLost,
             "martlet: the write was applied at revision \(revision), but \(cause)"
         )
     }
 
     static func responseTooLarge(_ byteCount: Int, limit: Int) -> GRPCStatus {
         GRPCStatus(
-            .resourceExhausted,
+            reason: .messageTooLarge,
             "martlet: the request was not executed, because it would return \(byteCount) bytes "
                 + "and the limit is \(limit); use smaller ranges, or leave out prev_kv"
         )
@@ -77,14 +81,15 @@ enum ErrorMapping {
 
     /// The request had no effect.
     static let unreadableValue = GRPCStatus(
-        .unavailable,
+        reason: .unavailable,
         "martlet: this member cannot read a value from its disk; retry the request or use another "
             + "member, and run 'martlet doctor' (docs/operations/damaged-data.md)"
     )
 
     static func status(of refusal: AccessRefusal) -> GRPCStatus {
         switch refusal {
-        case .notLoggedIn, .userNameEmpty: invalid("user name is empty")
+        case .notLoggedIn, .userNameEmpty:
+            GRPCStatus(reason: .loginRequired, etcd: "user name is empty")
         case .loginEnded: GRPCStatus(.unauthenticated, etcd: "invalid auth token")
         case .permissionDenied: GRPCStatus(.permissionDenied, etcd: "permission denied")
         case .rootUserMissing: failed("root user does not exist")
@@ -109,32 +114,38 @@ enum ErrorMapping {
 
     /// Clients come back by themselves, log in anew, and then hear which of their watches may not be.
     static let rightsChanged = GRPCStatus(
-        .unavailable,
+        reason: .permissionsChanged,
         etcd: "the user's permissions changed; create the watch again"
     )
 
-    static let authenticationOff = failed("authentication is not enabled")
+    static let authenticationOff = GRPCStatus(
+        reason: .authenticationDisabled,
+        etcd: "authentication is not enabled"
+    )
 
-    static let authenticationFailed = invalid("authentication failed, invalid user ID or password")
+    static let authenticationFailed = GRPCStatus(
+        reason: .authenticationFailed,
+        etcd: "authentication failed, invalid user ID or password"
+    )
 
     static func status(of refusal: Refusal) -> GRPCStatus {
         switch refusal {
         case .noLeader: noLeader
         case .groupDamaged: damaged
-        case .timedOut: GRPCStatus(.unavailable, etcd: "request timed out")
+        case .timedOut: GRPCStatus(reason: .proposalTimedOut, etcd: "request timed out")
         case .tooManyRequests: tooManyRequests
         case .storageFull: noSpace.with(detail: EtcdStatus.Shortage.disk.rawValue)
         case .memoryFull: noSpace.with(detail: EtcdStatus.Shortage.memory.rawValue)
         case .malformedCommand, .unknownProducer:
             GRPCStatus(.internalError, etcd: "cannot decode the command")
-        case .commandTooLarge: invalid("request is too large")
+        case .commandTooLarge: GRPCStatus(reason: .requestTooLarge, etcd: "request is too large")
         case .unknownGroup: keyspaceGone
         case .notLeader: GRPCStatus(.failedPrecondition, etcd: "not leader")
         case .notVoter:
             GRPCStatus(.failedPrecondition, etcd: "bad leader transferee")
         case .notTransferred:
             GRPCStatus(
-                .unavailable,
+                reason: .proposalTimedOut,
                 etcd: "request timed out, leader transfer took too long"
             )
         case .olderNodes:
@@ -143,7 +154,10 @@ enum ErrorMapping {
                 "martlet: some nodes run a version that does not support this; upgrade all nodes, and run 'martlet cluster upgrade finalize'"
             )
         case .learnerNotReady:
-            failed("can only promote a learner member which is in sync with leader")
+            GRPCStatus(
+                reason: .learnerNotReady,
+                etcd: "can only promote a learner member which is in sync with leader"
+            )
         }
     }
 
@@ -152,7 +166,7 @@ enum ErrorMapping {
         case .memberNotFound: GRPCStatus(.notFound, etcd: "member not found")
         case .memberExists: failed("member ID already exist")
         case .peerURLTaken: failed("Peer URLs already exists")
-        case .notLearner: failed("can only promote a learner member")
+        case .notLearner: GRPCStatus(reason: .notLearner, etcd: "can only promote a learner member")
         case .tooManyLearners: failed("too many learner members in cluster")
         case .lastVoter: notEnoughStarted
         case .removalLosesData(let groups): removalLoses(groups)
@@ -196,26 +210,29 @@ enum ErrorMapping {
         etcd: "re-configuration failed due to not enough started members"
     )
 
-    static let unhealthy = GRPCStatus(.unavailable, etcd: "unhealthy cluster")
+    static let unhealthy = GRPCStatus(reason: .unhealthyCluster, etcd: "unhealthy cluster")
 
     /// Ours alone: etcd has one group, which changes with the members.
     ///
-    /// Released versions of `martlet cluster` match the end of this message.
+    /// `martlet cluster` of 0.2.0 matches the end of this message.
     static func votesMissing(in groups: Int) -> GRPCStatus {
         GRPCStatus(
-            .unavailable,
+            reason: .promotionIncomplete,
             etcd: "the member is promoted, but its vote does not count in \(groups) "
                 + "group\(groups == 1 ? "" : "s") yet: stop no other node, promote it again to wait on"
         )
     }
 
-    static let learner = failed("rpc not supported for learner")
+    static let learner = GRPCStatus(
+        reason: .unsupportedByLearner,
+        etcd: "rpc not supported for learner"
+    )
 
-    static let noLeader = GRPCStatus(.unavailable, etcd: "no leader")
+    static let noLeader = GRPCStatus(reason: .noLeader, etcd: "no leader")
 
     /// Ours alone; unavailable, as the keyspace comes back when nodes without damage do.
     static let damaged = GRPCStatus(
-        .unavailable,
+        reason: .unavailable,
         etcd: "the keyspace is halted: this node's replica is damaged, and there is no "
             + "leader to repair it; start the nodes with intact replicas, or restore a snapshot "
             + "(docs/operations/damaged-data.md)"
@@ -238,7 +255,7 @@ enum ErrorMapping {
     }
 
     private static let noSpace = GRPCStatus(
-        .resourceExhausted,
+        reason: .noSpace,
         etcd: "mvcc: database space exceeded"
     )
 
@@ -282,8 +299,11 @@ enum ErrorMapping {
     /// For a call that is still open when the node stops; unlike after `stopped`, its write may yet commit.
     static let abandoned = status(of: .timedOut)
 
+    /// A quota is used up or the shard is overloaded; the gateway maps the code to HTTP 429.
+    static let throttled = GRPCStatus(reason: .throttled, etcd: "too many requests")
+
     /// Unknown, not ResourceExhausted: etcd's table maps it to an error without a code of its own.
-    static let tooManyRequests = GRPCStatus(.unknown, etcd: "too many requests")
+    static let tooManyRequests = throttled.with(code: .unknown)
 
     private static func invalid(_ text: String) -> GRPCStatus {
         GRPCStatus(.invalidArgument, etcd: text)

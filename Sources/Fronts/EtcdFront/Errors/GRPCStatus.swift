@@ -4,28 +4,53 @@ internal import MartletModel
 /// How a call ended, as its trailers say it.
 struct GRPCStatus: Error, Sendable, Equatable {
     private(set) var code: GRPCStatusCode
+    private(set) var reason: FailureReason
 
-    /// Its start gives the reason, here and on other nodes: see `EtcdStatus`.
+    /// Whether this is one of etcd's own errors, rather than gRPC's or Martlet's.
+    private(set) var isEtcdError = false
+
+    /// For display, and for etcd's clients; Martlet's own code acts on `reason`.
     let message: String
 
     /// The cause, where etcd's clients recognize the error by the exact text of `message`.
     private(set) var detail: String?
 
+    /// A status whose reason is the one that its code implies.
     init(_ code: GRPCStatusCode, _ message: String = "") {
         self.code = code
         self.message = message
+        reason = FailureReason(code: Int(code.rawValue))
+    }
+
+    /// A status with the code that usually carries this reason.
+    init(reason: FailureReason, _ message: String) {
+        code = GRPCStatusCode(rawValue: Int32(reason.code))
+        self.message = message
+        self.reason = reason
+    }
+
+    init(reason: FailureReason, etcd text: String) {
+        self.init(reason: reason, EtcdStatus.Origin.etcd.rawValue + text)
+        isEtcdError = true
     }
 
     init(_ code: GRPCStatusCode, etcd text: String) {
-        self.init(code, EtcdStatus.Origin.etcd.rawValue + text)
+        self.init(reason: FailureReason(code: Int(code.rawValue)), etcd: text)
     }
 
-    init(_ error: GRPCFramingError) { self.init(error.status, error.message) }
+    init(_ error: GRPCFramingError) {
+        self.init(error.status, error.message)
+        if case .tooLarge = error { reason = .messageTooLarge }
+    }
 
-    var reason: FailureReason { EtcdStatus(self).reason }
-
-    /// Whether this is one of etcd's own errors, rather than gRPC's or Martlet's.
-    var isEtcdError: Bool { code != .ok && EtcdStatus.Origin(of: message) == .etcd }
+    /// A status that another node has sent.
+    init(received status: EtcdStatus, detail: String?) {
+        code = GRPCStatusCode(rawValue: Int32(status.code))
+        message = status.message
+        reason = status.reason
+        self.detail = detail
+        isEtcdError = status.origin == .etcd
+    }
 
     func with(detail: String?) -> GRPCStatus {
         var status = self
@@ -47,7 +72,13 @@ struct GRPCStatus: Error, Sendable, Equatable {
 extension EtcdStatus {
     init(_ status: GRPCStatus) {
         let message = status.detail.map { "\(status.message): \($0)" } ?? status.message
-        self.init(code: Int(status.code.rawValue), message: message)
+        let shortage = status.detail.flatMap(Shortage.init(rawValue:))
+        self.init(
+            status.reason,
+            code: Int(status.code.rawValue),
+            message: message,
+            shortage: shortage
+        )
     }
 }
 
@@ -60,7 +91,7 @@ extension GRPCStatus {
     /// An answer that etcd's server would not send either.
     static func tooLarge(_ count: Int, limit: Int) -> GRPCStatus {
         GRPCStatus(
-            .resourceExhausted,
+            reason: .responseTooLarge,
             "trying to send message larger than max (\(count) vs. \(limit)); "
                 + "read it in parts with a limit, or by RangeStream"
         )
@@ -89,7 +120,7 @@ extension GRPCStatus {
 
     static func inflated(beyond limit: Int) -> GRPCStatus {
         GRPCStatus(
-            .resourceExhausted,
+            reason: .messageTooLarge,
             "grpc: received message after decompression larger than max \(limit)"
         )
     }

@@ -24,6 +24,9 @@ struct ForwardedRequest: Equatable, Sendable {
 
         /// Present if the call continues one that another holder has served.
         var resumption: Resumption?
+
+        /// False for an origin that runs 0.2.0, which would show the empty detail before a reason.
+        var readsReasons = true
     }
 
     enum Content: Equatable, Sendable {
@@ -78,6 +81,9 @@ struct ForwardedResponse: Equatable, Sendable {
 
     var call: UInt64
     var content: Content
+
+    /// Whether an `end` is encoded with its reason.
+    var statesReason = true
 }
 
 extension ForwardedRequest {
@@ -91,6 +97,7 @@ extension ForwardedRequest {
 
     /// Marks an unchecked caller that is no service; an earlier release tells neither, and checks no rule.
     private static let clientFlag: UInt8 = 8
+    private static let reasonsFlag: UInt8 = 16
 
     private enum Kind: UInt8 {
         case open = 1
@@ -115,6 +122,7 @@ extension ForwardedRequest {
             metadata.isLarge = flags & Self.largeFlag != 0
             var open = Open(path: path, timeoutNanoseconds: timeout, metadata: metadata)
             open.resumption = resumption
+            open.readsReasons = flags & Self.reasonsFlag != 0
             if !reader.isAtEnd, !reader.isAtTrace { open.caller = try reader.caller() }
             open.caller.isProtected = flags & Self.protectedFlag != 0
             if !open.caller.isChecked {
@@ -152,6 +160,7 @@ extension ForwardedRequest {
             if !open.caller.isChecked, !open.caller.identity.isService {
                 callerFlag |= Self.clientFlag
             }
+            if open.readsReasons { callerFlag |= Self.reasonsFlag }
             writer.byte(tokenFlag | callerFlag | (open.metadata.isLarge ? Self.largeFlag : 0))
             writer.caller(open.caller)
             if let trace = open.trace {
@@ -199,10 +208,13 @@ extension ForwardedResponse {
             content = .output(.body(body, beginsMessage: beginsMessage))
         case .reply: content = .output(.reply(try reader.slice(reader.remaining)))
         case .end:
-            let code = GRPCStatusCode(rawValue: Int32(try reader.byte()))
-            let status = GRPCStatus(code, try reader.lengthPrefixed().text)
-            let detail = reader.isAtEnd ? nil : try reader.lengthPrefixed().text
-            content = .output(.end(status.with(detail: detail)))
+            let (code, message) = (Int(try reader.byte()), try reader.lengthPrefixed().text)
+            let detail = reader.isAtEnd ? "" : try reader.lengthPrefixed().text
+            let reason = reader.isAtEnd ? nil : try reader.lengthPrefixed().text
+            let status = EtcdStatus(code: code, message: message, reason: reason)
+            content = .output(
+                .end(GRPCStatus(received: status, detail: detail.isEmpty ? nil : detail))
+            )
         case .tokenAccepted: content = .tokenAccepted
         case .moving: content = .moving
         case .handoff: content = .handoff(try Resumption(from: &reader))
@@ -232,7 +244,9 @@ extension ForwardedResponse {
             writer.byte(Kind.end.rawValue)
             writer.byte(UInt8(clamping: status.code.rawValue))
             writer.lengthPrefixed(ByteSlice(status.message))
-            if let detail = status.detail { writer.lengthPrefixed(ByteSlice(detail)) }
+            let reason = statesReason && status.code != .ok ? status.reason.rawValue : nil
+            let detail = status.detail ?? reason.map { _ in "" }
+            for text in [detail, reason] { if let text { writer.lengthPrefixed(ByteSlice(text)) } }
         case .tokenAccepted: writer.byte(Kind.tokenAccepted.rawValue)
         case .moving: writer.byte(Kind.moving.rawValue)
         case .handoff(let resumption):

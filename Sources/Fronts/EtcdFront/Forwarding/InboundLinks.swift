@@ -22,6 +22,7 @@ struct ServedCalls {
 
     /// The calls that have not ended, by the origin's number for them.
     fileprivate var openCalls: [UInt64: OpenCall] = [:]
+    fileprivate var statesReasons = true
 }
 
 extension ServiceLink<ServedCalls> {
@@ -30,7 +31,12 @@ extension ServiceLink<ServedCalls> {
 
     func send(_ content: ForwardedResponse.Content, of number: UInt64) {
         guard phase != .closed else { return }
-        send(ForwardedResponse(call: number, content: content).encoded)
+        let response = ForwardedResponse(
+            call: number,
+            content: content,
+            statesReason: state.statesReasons
+        )
+        send(response.encoded)
         state.charge.settle(self)
     }
 
@@ -128,6 +134,7 @@ final class InboundLinks {
 
     private func open(_ open: ForwardedRequest.Open, as number: UInt64, on link: InboundLink) {
         let group = link.group
+        link.state.statesReasons = open.readsReasons
         guard context.holderState(of: group) != .draining else {
             return link.send(.declined, of: number)
         }

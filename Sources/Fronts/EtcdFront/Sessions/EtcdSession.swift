@@ -211,7 +211,14 @@ extension EtcdSession: CallTransport {
 
     func end(_ stream: StreamID, _ status: GRPCStatus) {
         if let gateway, gateway.serves(stream) { return gateway.end(stream, status) }
-        http.sendTrailers(stream, status.code, status.message, detail: status.detail)
+        let reason = status.code == .ok ? nil : status.reason
+        http.sendTrailers(
+            stream,
+            status.code,
+            status.message,
+            reason: reason,
+            detail: status.detail
+        )
     }
 
     func isWritable(_ stream: StreamID) -> Bool { http.isWritable(stream) }

@@ -78,6 +78,8 @@ extension ClientError {
         let isThrottled =
             error.refusal == .tooManyRequests || error.kafka.code == .throttlingQuotaExceeded
         let message = isThrottled ? "etcdserver: too many requests" : "martlet: \(error.message)"
-        self = .refused(code: error.kind.rawValue, message)
+        let code = error.kind.rawValue
+        let reason = isThrottled ? .throttled : FailureReason(code: code)
+        self = .refused(EtcdStatus(reason, code: code, message: message))
     }
 }

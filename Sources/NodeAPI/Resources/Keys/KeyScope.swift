@@ -1,5 +1,6 @@
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEtcdWire
 internal import MartletHost
 public import MartletModel
 
@@ -48,9 +49,8 @@ public struct KeyScope: Sendable, CustomStringConvertible {
     /// Throws for a service's keyspace, where a deletion could not be reverted and frees identifiers.
     public static func requireDeletable(in keyspace: String) throws {
         guard KeyspaceName.isSystem(keyspace) else { return }
-        let failedPrecondition = 9
-        throw ClientError.refused(
-            code: failedPrecondition,
+        throw ClientError(
+            .failedPrecondition,
             "martlet: a service keeps its state in \(keyspace); delete it with the service's own commands"
         )
     }

@@ -29,7 +29,7 @@ extension ClientError {
         self = .refused(EtcdStatus(reason, code: reason.code, message: message))
     }
 
-    /// A rejection with this gRPC status code and message.
+    /// A rejection by a server that has stated only a gRPC status code and a message.
     public static func refused(code: Int, _ message: String) -> ClientError {
         .refused(EtcdStatus(code: code, message: message))
     }

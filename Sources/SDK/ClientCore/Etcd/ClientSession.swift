@@ -171,7 +171,7 @@ final class ClientSession: ChannelInboundHandler, ChannelOutboundHandler {
         if case .resumableStream = kind, resumableCount >= Self.resumableStreamsMax {
             let message =
                 "more than \(Self.resumableStreamsMax) open watches; watch prefixes instead"
-            return Self.end(answers, .refused(code: 8, message))
+            return Self.end(answers, ClientError(.exhausted, message))
         }
         guard let stream = http.startRequest(request(method, options)) else {
             return Self.end(answers, .unreachable("the server is not accepting new requests"))
@@ -294,7 +294,7 @@ final class ClientSession: ChannelInboundHandler, ChannelOutboundHandler {
 extension ClientSession: HTTP2EventSink {
     func responseStarted(_ stream: StreamID, _ head: ResponseHead) {
         guard head.endStream else { return }
-        finish(stream, Self.outcome(head.grpcStatus, head.grpcMessage))
+        finish(stream, outcome(head.grpcStatus, head.grpcMessage))
     }
 
     func bodyReceived(_ stream: StreamID, _ bytes: UnsafeRawBufferPointer, endStream: Bool) {
@@ -327,7 +327,7 @@ extension ClientSession: HTTP2EventSink {
     }
 
     func trailersReceived(_ stream: StreamID, _ trailers: ResponseTrailers) {
-        finish(stream, Self.outcome(trailers.grpcStatus, trailers.grpcMessage))
+        finish(stream, outcome(trailers.grpcStatus, trailers.grpcMessage))
     }
 
     func streamReset(_ stream: StreamID, _ code: HTTP2ErrorCode) {
@@ -338,8 +338,8 @@ extension ClientSession: HTTP2EventSink {
 
     func connectionFailed(_ failure: HTTP2Failure) { failAll(.invalidResponse(failure.reason)) }
 
-    private static func outcome(_ status: GRPCStatusCode?, _ message: String) -> ClientError? {
+    private func outcome(_ status: GRPCStatusCode?, _ message: String) -> ClientError? {
         guard let status else { return .invalidResponse("no gRPC status") }
-        return status == .ok ? nil : .refused(code: Int(status.rawValue), message)
+        return status == .ok ? nil : .refused(http.failure(status, message))
     }
 }

@@ -65,16 +65,22 @@ extension HTTP2Connection {
 
     /// Ends the reply after what waits; as "trailers only" if nothing was sent before.
     ///
-    /// `detail` explains a message whose exact text clients depend on, in a trailer of its own.
+    /// `reason` and `detail` have trailers of their own, because etcd's clients depend on a message's exact text.
     @discardableResult
     public func sendTrailers(
         _ stream: StreamID,
         _ status: GRPCStatusCode,
         _ message: String = "",
+        reason: FailureReason? = nil,
         detail: String? = nil
     ) -> Bool {
         guard let slot = streams.openSlot(stream) else { return false }
-        streams.sendTrailers(slot, status, message, detail)
+        var extra: [HeaderField] = []
+        if let reason { extra.append(HeaderField("martlet-reason", ByteSlice(reason.rawValue))) }
+        if let detail {
+            extra.append(HeaderField("martlet-detail", PercentEncoding.encode(detail)))
+        }
+        streams.sendTrailers(slot, status, message, extra)
         return true
     }
 

@@ -50,7 +50,7 @@ final class HeaderWriter {
     func writeTrailers(
         _ status: GRPCStatusCode,
         _ message: String,
-        detail: String?,
+        extra: [HeaderField],
         stream: UInt32,
         isHeadSent: Bool
     ) {
@@ -67,10 +67,7 @@ final class HeaderWriter {
             let text = PercentEncoding.encode(message)
             encoder.encode(HeaderField("grpc-message", text), .none, into: &block)
         }
-        if let detail {
-            let text = PercentEncoding.encode(detail)
-            encoder.encode(HeaderField("martlet-detail", text), .none, into: &block)
-        }
+        for field in extra { encoder.encode(field, .none, into: &block) }
         frames.writeBlock(block, stream: stream, endStream: true)
     }
 

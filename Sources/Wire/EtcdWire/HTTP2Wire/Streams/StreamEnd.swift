@@ -2,7 +2,7 @@
 enum StreamEnd {
     case notYet
     case withBody
-    case withTrailers(GRPCStatusCode, String, detail: String? = nil)
+    case withTrailers(GRPCStatusCode, String, extra: [HeaderField] = [])
 
     /// Whether the last DATA frame carries END_STREAM.
     var isWithBody: Bool { if case .withBody = self { true } else { false } }

@@ -276,11 +276,16 @@ extension StreamMultiplexer {
     }
 
     /// Ends a response after its queued bytes.
-    func sendTrailers(_ slot: Int, _ status: GRPCStatusCode, _ message: String, _ detail: String?) {
+    func sendTrailers(
+        _ slot: Int,
+        _ status: GRPCStatusCode,
+        _ message: String,
+        _ extra: [HeaderField]
+    ) {
         if let outbox = streams[slot].outbox {
-            outbox.end = .withTrailers(status, message, detail: detail)
+            outbox.end = .withTrailers(status, message, extra: extra)
         } else {
-            finish(slot, .withTrailers(status, message, detail: detail))
+            finish(slot, .withTrailers(status, message, extra: extra))
         }
     }
 
@@ -327,13 +332,13 @@ extension StreamMultiplexer {
         switch end {
         case .notYet: return
         case .withBody: break
-        case .withTrailers(let status, let message, let detail):
+        case .withTrailers(let status, let message, let extra):
             budgets.earnBySending()
             let isHeadSent = streams[slot].areHeadersSent
             headers.writeTrailers(
                 status,
                 message,
-                detail: detail,
+                extra: extra,
                 stream: streams[slot].id,
                 isHeadSent: isHeadSent
             )
