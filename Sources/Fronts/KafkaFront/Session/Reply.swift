@@ -58,7 +58,8 @@ struct ReplyPart {
         if bufferBytes > 0 {
             channel.write(capacity: bufferBytes) { buffer in
                 var (written, skipped) = (0, offset)
-                for piece in pieces where written < bufferBytes {
+                for piece in pieces {
+                    guard written < bufferBytes else { break }
                     let count = min(piece.count - skipped, bufferBytes - written)
                     piece.withUnsafeBytes {
                         buffer[written...].copyPrefix(from: $0[skipped..<skipped + count])
