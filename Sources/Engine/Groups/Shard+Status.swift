@@ -180,7 +180,9 @@ extension Shard {
 
 // Shortcuts to the partition service, which documents them.
 extension Shard {
-    public var recordBytes: Int { partitions.resources.recordBytes }
+    public var recordBytes: Int {
+        partitions.resources.recordBytes + partitions.resources.cachedRecordBytes
+    }
     public var isRecordMemoryShort: Bool { partitions.memory.isShort }
     public var isRecordMemoryFull: Bool { partitions.memory.isFull }
     public var diskPressure: DiskPressure { partitions.resources.diskPressure }

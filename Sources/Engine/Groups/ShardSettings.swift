@@ -20,6 +20,9 @@ public struct ShardSettings: Sendable {
     /// What all partitions together may have of their records in memory.
     public var recordMemoryBytes = ShardLimits.recordMemoryBytes
 
+    /// See `PartitionSettings.recordCacheBytes`.
+    public var recordCacheBytes = 0
+
     /// See `PartitionStateMemory`; only for a node whose `NodeResources` are made from these settings.
     public var partitionStateBytes = Int.max
 
@@ -90,6 +93,7 @@ public struct ShardSettings: Sendable {
         )
         settings.referencedBytesMin = referencedBytesMin
         settings.copyBytesPerSecond = snapshotBytesPerSecond
+        settings.recordCacheBytes = recordCacheBytes
         return settings
     }
 }

@@ -401,7 +401,7 @@ public struct Setting: Sendable, Hashable {
     static let recordMemory = Setting(
         "record-memory-bytes",
         "size",
-        "The memory for recent records of all partitions. By default an eighth of --memory, up to 128 MiB."
+        "The memory for recent records of all partitions. By default an eighth of --memory, of which all above 128 MiB is a cache."
     )
     static let valueCache = Setting(
         "value-cache-bytes",

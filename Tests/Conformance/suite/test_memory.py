@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 import pytest
-from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka import OFFSET_END, KafkaError, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 from kafka.protocol.metadata import MetadataRequest
 
@@ -96,3 +96,26 @@ def test_recovery_of_a_long_journal_fits_a_small_budget(make_cluster):
     status = Path(f"/proc/{node.process.pid}/status").read_text()
     assert int(re.search(r"VmHWM:\s*(\d+) kB", status)[1]) * 1024 < 256 * MIB
     assert sorted(message.value() for message in consume(cluster, "long")) == values
+
+
+def test_flushed_records_are_read_from_memory_until_they_are_deleted(make_cluster):
+    """With 2 GiB, records are flushed from 64 MiB on, and their cache takes 128 MiB."""
+    cluster = make_cluster(1, flags=["--memory", "2GiB"])
+    node = cluster.nodes[0]
+    create_topic(cluster, "recent", 2)
+    values = [b"%06d" % number + bytes(100_000) for number in range(1000)]
+    produce(cluster, "recent", [(value[:6], value) for value in values])
+
+    def cached():
+        return node.metric('martlet_memory_pool_bytes{pool="caches"}')
+
+    wait_until(lambda: cached() > 16 * MIB, "a flush")
+    assert sorted(message.value() for message in consume(cluster, "recent")) == values
+    assert node.metric("martlet_record_reads_total") == 0
+
+    admin = AdminClient(cluster.kafka_config())
+    ends = [TopicPartition("recent", number, OFFSET_END) for number in range(2)]
+    for deletion in admin.delete_records(ends).values():
+        deletion.result(60)
+    assert consume(cluster, "recent") == []
+    assert cached() < MIB

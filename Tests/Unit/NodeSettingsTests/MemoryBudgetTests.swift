@@ -36,6 +36,13 @@ import Testing
         #expect(mebibytes(tiny) == [16, 8, 16])
     }
 
+    @Test func recordsTakeAnEighthWithTheirCacheUnlessTheyAreLimited() throws {
+        #expect(try configured("").memory.recordCacheBytes == 0)
+        let large = MemoryLimit(bytes: 8 << 30, source: .physical)
+        #expect(MemoryBudget(large).recordCacheBytes == 896 << 20)
+        #expect(MemoryBudget(large, recordBytes: 64 << 20).recordCacheBytes == 0)
+    }
+
     @Test func explicitSettingsWin() throws {
         let node = try configured(
             "--memory 256MiB --record-memory-bytes 64MiB --max-request-bytes 4MiB"

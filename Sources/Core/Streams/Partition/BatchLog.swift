@@ -33,6 +33,8 @@ struct BatchLog: Sendable {
     /// Drops whole chunks that end before `offset`, retaining about `kept` bytes unless that would
     /// hold over twice as many.
     mutating func forget(before offset: Offset, keeping kept: Int = 0) {
+        // A copy that needs none of the batches does not have to copy thousands of chunks first.
+        if kept == 0, let last = chunks.last, last.lastOffset < offset { self = BatchLog() }
         while !isEmpty, chunks[firstChunk].lastOffset < offset,
             byteCount - chunks[firstChunk].byteCount >= kept || byteCount > 2 * kept
         {

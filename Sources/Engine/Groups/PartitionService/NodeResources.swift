@@ -29,6 +29,7 @@ public final class NodeResources: Sendable {
     let heldLogs = HeldLogs()
     let writeLoad = WriteLoad()
     private let recordBytesInMemory = Atomic(0)
+    private let recordBytesInCache = Atomic(0)
 
     /// The part of `recordBytes` that each tenant holds; empty unless budgets are divided.
     private let recordBytesByTenant = Mutex<[TenantID: Int]>([:])
@@ -55,8 +56,11 @@ public final class NodeResources: Sendable {
         reserve = Mutex(DiskReserve(byteCount: diskReserveBytes))
     }
 
-    /// The bytes of records in the memory of all shards.
+    /// The bytes of records that all shards have charged to the record budget.
     public var recordBytes: Int { recordBytesInMemory.load(ordering: .relaxed) }
+
+    /// The further bytes in every shard's `RecordCache`.
+    public var cachedRecordBytes: Int { recordBytesInCache.load(ordering: .relaxed) }
 
     public var diskPressure: DiskPressure {
         DiskPressure(rawValue: pressure.load(ordering: .relaxed)) ?? .normal
@@ -91,6 +95,8 @@ public final class NodeResources: Sendable {
             $0[tenant] = held == 0 ? nil : held
         }
     }
+
+    func addCachedRecordBytes(_ count: Int) { recordBytesInCache.add(count, ordering: .relaxed) }
 
     /// Publishes one shard's value, and returns the sum over all shards.
     @discardableResult

@@ -14,6 +14,9 @@ enum PartitionLimits {
     /// From this many partitions with records in memory on, flushes are short: by default a megabyte.
     static let recordHoldersMany = 128
 
+    /// How long flushed records stay in the `RecordCache`: a minute, which outlasts a rebalance or a restart.
+    static let recordCacheTicks = 1_200
+
     /// A smaller flush may go without a snapshot; beside a larger one, a snapshot costs little.
     static let shortFlushBytes = 1 << 20
 

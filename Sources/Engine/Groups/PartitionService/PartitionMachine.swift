@@ -29,6 +29,9 @@ final class PartitionMachine: BulkStateMachine {
     /// The bytes that `RecordMemory` has charged for the partition.
     var chargedBytes = 0
 
+    /// The oldest batches in memory, which are charged to the `RecordCache` instead.
+    var cached = RecordCache.Holding()
+
     /// The holder of `chargedBytes`, and the version of the metadata that named it.
     var payer: (holder: BudgetHolder, version: UInt64?) = (.soleTenant, nil)
 
@@ -125,6 +128,7 @@ final class PartitionMachine: BulkStateMachine {
         partition.forgetCompacted(before: segments.compaction.end)
         hasChanges = true
         replacement = nil
+        service.memory.forget(self)
         service.compactions.enqueue(self, of: replica)
         service.repairs.trackMissing(in: self, of: replica.id)
         return true
@@ -242,9 +246,9 @@ final class PartitionMachine: BulkStateMachine {
         recountState()
     }
 
-    /// Frees the records that are in segments, except for about the last `byteCount` bytes.
-    func release(keeping byteCount: Int) {
-        if let end = segments.endOffset { partition.release(before: end, keeping: byteCount) }
+    /// Frees the records before `end`, which must be in segments, except for about the last `byteCount` bytes.
+    func release(before end: Offset, keeping byteCount: Int = 0) {
+        partition.release(before: end, keeping: byteCount)
     }
 
     /// Returns false if the budget has no room for the state that a producer's marker would add.
@@ -296,6 +300,8 @@ final class PartitionMachine: BulkStateMachine {
 
     private var value: PartitionReplica {
         var replica = PartitionReplica(partition, segments: segments)
+        // A save would otherwise keep evicted records in memory until it ends.
+        replica.partition.release(before: cached.end)
         replica.repair = isRepairSubmitted ? repair : nil
         replica.isBeingCompacted = isBeingCompacted && repair == nil
         replica.isWorthCaching = isWorthCaching

@@ -12,6 +12,9 @@ public struct PartitionSettings: Sendable {
     /// The memory for the records of all partitions of the node.
     public var recordMemoryBytes: Int
 
+    /// The memory in which the node may keep flushed records beyond that.
+    public var recordCacheBytes = 0
+
     /// A short flush defers its snapshot until the node has applied this multiple of that memory
     /// since the partition's last snapshot.
     ///

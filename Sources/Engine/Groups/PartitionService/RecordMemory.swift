@@ -8,6 +8,7 @@ internal import MartletStreams
 ///
 /// Above about half of it, partitions free what is in segments, except for an equal share for consumers near
 /// the end of the log, and those that hold the most are flushed. Each shard frees in proportion to its use.
+/// What a leader frees goes to the `RecordCache` first.
 ///
 /// Where many partitions share the memory, a snapshot costs the disk as much as a flush, so most short flushes
 /// go without one (docs/design/groups.md). The partition then owes a snapshot, which a later flush takes.
@@ -23,6 +24,7 @@ public final class RecordMemory {
     private let journalBudget: JournalBudget
 
     private let poolCharge: PoolCharge
+    private var cache: RecordCache
 
     /// What the pool granted at the last tick; only pausing and flushing follow it, not rejection.
     private var budget: Int
@@ -55,6 +57,11 @@ public final class RecordMemory {
         self.settings = settings
         (budget, share) = (settings.recordMemoryBytes, settings.recordMemoryBytes / 4)
         poolCharge = PoolCharge(to: resources.pools.unflushed)
+        cache = RecordCache(
+            table: table,
+            resources: resources,
+            nodeBytesMax: settings.recordCacheBytes
+        )
         journalBudget = JournalBudget(engine, cluster: cluster)
         engine.journal.share(resources.coordination)
         engine.journal.share(resources.writeLoad)
@@ -137,7 +144,7 @@ public final class RecordMemory {
 
     func recount(_ machine: PartitionMachine, in replica: Replica) {
         if machine.payer.version != cluster.version {
-            forget(machine)
+            charge(0, to: machine)
             machine.payer = (cluster.image.holder(of: replica.id), cluster.version)
         }
         // The log also holds deleted records, duplicates and other commands. A short tail, and the
@@ -145,16 +152,21 @@ public final class RecordMemory {
         let unsaved = replica.snapshots.bytesSince > 0 ? replica.snapshots.unsavedLogBytes : 0
         let logBytes = replica.logMemoryBytes
         let tail = logBytes > Self.freeLogBytes ? min(logBytes, share) : 0
-        charge(max(machine.partition.byteCount, unsaved, tail), to: machine)
+        cache.recount(machine)
+        let uncached = machine.partition.byteCount - machine.cached.byteCount
+        charge(max(uncached, unsaved, tail), to: machine)
     }
 
-    func forget(_ machine: PartitionMachine) { charge(0, to: machine) }
+    func forget(_ machine: PartitionMachine) {
+        charge(0, to: machine)
+        cache.forget(machine)
+    }
 
     /// Frees what a flush or snapshot has made durable, if memory is short.
     func didSave(_ machine: PartitionMachine, in replica: Replica) {
         // The log holds the same bytes as the partition. A follower that lacks them gets segments instead.
         replica.raft.compactLog(keeping: share)
-        if resources.recordBytes > budget / 2 { machine.release(keeping: share) }
+        if resources.recordBytes > budget / 2 { release(machine, in: replica) }
         recount(machine, in: replica)
     }
 
@@ -162,6 +174,7 @@ public final class RecordMemory {
         poolCharge.set(shardBytes)
         budget = poolCharge.pool.limit(upTo: budgetMax, held: resources.recordBytes)
         resources.stateMemory.tick()
+        cache.evict(at: engine.context.tick)
         freeMemory()
         // After the load has ended nothing else would request them, and a start would replay all of it.
         guard let last = lastDeferral,
@@ -207,6 +220,18 @@ public final class RecordMemory {
         precondition(shardBytes >= 0, "record memory was released twice")
     }
 
+    /// Takes a partition's flushed records out of the budget; the caller must recount it.
+    ///
+    /// A follower's records are rarely read, and a small cache would hold less than the partitions' shares.
+    private func release(_ machine: PartitionMachine, in replica: Replica) {
+        guard let end = machine.segments.endOffset else { return }
+        guard replica.isLeader, cache.nodeLimitBytes > budget / 4 else {
+            return machine.release(before: end, keeping: share)
+        }
+        cache.add(machine, of: replica.id, at: engine.context.tick)
+        cache.evict(at: engine.context.tick)
+    }
+
     private func freeMemory() {
         isFlushing = false
         guard resources.recordBytes > threshold else { return }
@@ -214,7 +239,7 @@ public final class RecordMemory {
         holderCount = resources.publish(holders.count, as: \.recordHolders, of: cluster.shard)
         share = budget / 4 / max(1, holderCount)
         for (machine, replica) in holders where machine.chargedBytes > share {
-            machine.release(keeping: share)
+            release(machine, in: replica)
             replica.raft.compactLog(keeping: share)
             recount(machine, in: replica)
         }

@@ -46,6 +46,9 @@ public struct MemoryBudget: Sendable, Equatable {
     /// Recent records of all partitions.
     public let recordBytes: Int
 
+    /// Flushed records that stay in memory beyond `recordBytes`; none if the user has set that.
+    public let recordCacheBytes: Int
+
     /// Values of the keyspaces that keep them in files.
     public let valueCacheBytes: Int
 
@@ -89,6 +92,7 @@ public struct MemoryBudget: Sendable, Equatable {
         (self.limit, totalBytes) = (limit, total)
         // The journal grows to several times the record memory, so more is not the default.
         self.recordBytes = recordBytes ?? min(total / 8, ShardLimits.recordMemoryBytes)
+        recordCacheBytes = recordBytes == nil ? total / 8 - self.recordBytes : 0
         self.valueCacheBytes = valueCacheBytes ?? total / 8
         writtenValueBytes = valueCacheBytes ?? min(total / 8, Self.writtenValueBytesMax)
         logBytes = min(total / 8, ShardSettings().snapshotBytes)

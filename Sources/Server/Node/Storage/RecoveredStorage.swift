@@ -40,6 +40,7 @@ struct RecoveredStorage: Sendable {
         settings.quotaBytes = configuration.quotaBytes
         settings.historyRetention = configuration.historyRetention
         settings.recordMemoryBytes = configuration.recordMemoryBytes
+        settings.recordCacheBytes = configuration.memory.recordCacheBytes
         settings.snapshotBytes = configuration.memory.logBytes
         settings.logBudgetBytes = configuration.memory.allLogsBytes / map.count
         settings.heldLogBytesMax = 2 * configuration.memory.allLogsBytes

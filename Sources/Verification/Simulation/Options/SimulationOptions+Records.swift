@@ -10,6 +10,8 @@ extension SimulationOptions {
         if random.happens(permille: 300) { streams.extents.holesFreeSpace = false }
         if random.happens(permille: 300) { shard.diskReserveBytes = random.pick([8_000, 200_000]) }
         if streams.isTiered, random.happens(permille: 300) { addSalvage() }
+        var cache = SeededGenerator(seed: seed, subsystem: "record cache")
+        shard.recordCacheBytes = cache.pick([0, 0, 3_000, 30_000])
         guard random.happens(permille: 600) else { return }
         streams.timestampSpread = random.pick([1, 50, 500])
         shard.recordMemoryBytes = random.pick([4_000, 4_000, shard.recordMemoryBytes])
