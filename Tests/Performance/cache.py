@@ -1,4 +1,4 @@
-"""Compare the cache with Valkey under valkey-benchmark: speed in each mode, CPU by command, and memory.
+"""Compare the cache with Valkey under valkey-benchmark: speed in each mode, and memory.
 
     PYTHONPATH=Tests/Conformance/suite .build-venv/bin/python Tests/Performance/cache.py [PART...]
 
@@ -17,10 +17,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from validation_cpu import cpu_seconds
-
 from harness import MARTLET, Cluster, run, wait_until
 from harness.cache import UNAVAILABLE, VALKEY_BENCHMARK, add_listeners, connect, valkey
+from harness.footprint import process_cpu_seconds
 
 CORES = sorted(os.sched_getaffinity(0))
 KEYS = 100_000
@@ -29,23 +28,6 @@ if count == 1 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end
 return {count <= tonumber(ARGV[2]) and 1 or 0, redis.call('PTTL', KEYS[1])}"""
 
 
-# Each runs after the ones before it, on 1,000 collections; `#` is a random number.
-COMMANDS = [
-    "SET key:# value EX 3600",
-    "GET key:#",
-    "MGET" + " key:#" * 10,
-    "INCR counter:#",
-    "HSET hash:# field:# value",
-    "HGET hash:# field:#",
-    "SADD set:# #",
-    "ZADD zset:# # member:#",
-    "ZRANGE zset:# 0 9",
-    "RPUSH list:# #",
-    "LRANGE list:# 0 9",
-    "LREM list:# 1 absent",
-    "LPOP list:#",
-    "DEL key:#",
-]
 DURABLE, VOLATILE = "durable --partitions 1", "volatile"
 
 
@@ -60,11 +42,11 @@ class Server:
         if command == "evalsha":
             sha = connect("127.0.0.1", self.port).script_load(RATE_LIMIT)
             load = ["EVALSHA", sha, "1", "rate:__rand_int__", "60", "100"]
-        start = sum(map(cpu_seconds, self.pids))
+        start = sum(map(process_cpu_seconds, self.pids))
         client = [VALKEY_BENCHMARK, "-h", "127.0.0.1", "-p", self.port, "-n", requests, "--csv"]
         output = run("taskset", "-c", CORES[-1], *client, *flags, *load, timeout=1800).stdout
         row = next(row for row in csv.reader(output.splitlines()) if row[0].startswith(command[:3].upper()))
-        return float(row[1]), requests / max(sum(map(cpu_seconds, self.pids)) - start, 0.01)
+        return float(row[1]), requests / max(sum(map(process_cpu_seconds, self.pids)) - start, 0.01)
 
     def memory(self, field: str) -> int:
         lines = Path(f"/proc/{self.pids[0]}/status").read_text().splitlines()
@@ -153,13 +135,6 @@ def measure_backed(arguments: argparse.Namespace) -> None:
     measure_mode("write-through", ["set"], arguments.rounds, arguments.requests // 2)
 
 
-def measure_commands(arguments: argparse.Namespace) -> None:
-    rate_heading()
-    with servers(DURABLE) as both:
-        for command in [*COMMANDS, "evalsha"]:
-            compare(both, "durable", command, 1, 2 * arguments.requests, 16, keys=1_000)
-
-
 def measure_cluster(arguments: argparse.Namespace) -> None:
     heading("durable SET on three nodes", "CPU µs of all nodes, through each node")
     with nodes(DURABLE, 3) as cluster:
@@ -203,7 +178,6 @@ def measure_eviction(arguments: argparse.Namespace) -> None:
 
 PARTS = {
     "durable": measure_durable,
-    "commands": measure_commands,
     "cluster": measure_cluster,
     "key-memory": measure_key_memory,
     "volatile": measure_volatile,

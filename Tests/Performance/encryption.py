@@ -12,9 +12,8 @@ import statistics
 import tempfile
 from pathlib import Path
 
-from validation_cpu import cpu_seconds
-
 from harness import Cluster, create_topic
+from harness.footprint import process_cpu_seconds
 
 RECORD_BYTES = 1_000
 
@@ -33,9 +32,9 @@ def measure(is_encrypted: bool, megabytes: int) -> dict[str, float]:
         loads = {"produce": ["--count", count, "--record-bytes", str(RECORD_BYTES)], "consume": []}
         costs = {}
         for operation, flags in loads.items():
-            start = cpu_seconds(node.process.pid)
+            start = process_cpu_seconds(node.process.pid)
             cluster.cli("bench", "stream", "bench", "--op", operation, *flags, timeout=1800)
-            costs[operation] = (cpu_seconds(node.process.pid) - start) / (megabytes / 1_000)
+            costs[operation] = (process_cpu_seconds(node.process.pid) - start) / (megabytes / 1_000)
         return costs
 
 

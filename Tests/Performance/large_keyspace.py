@@ -14,9 +14,8 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from validation_cpu import cpu_seconds
-
 from harness import Cluster, EtcdClient, Process, create_topic
+from harness.footprint import process_cpu_seconds
 from harness.real_etcd import RealEtcd
 from harness.values import VALUE_BYTES, assert_stored, process_figure, write
 
@@ -29,17 +28,20 @@ def fill(process: Process, client: EtcdClient, count: int) -> Figures:
     return {
         "anonymous memory, MiB": process_figure(process, "status", "RssAnon") / 1024,
         "bytes written per byte put": process_figure(process, "io", "wchar") / size,
-        "CPU-seconds per GB put": cpu_seconds(process.pid) / size * 1e9,
+        "CPU-seconds per GB put": process_cpu_seconds(process.pid) / size * 1e9,
     }
 
 
 def read_after_restart(process: Process, client: EtcdClient, count: int) -> Figures:
     assert_stored(client, range(1))
-    started = cpu_seconds(process.pid)
+    started = process_cpu_seconds(process.pid)
     assert_stored(client, range(count))
     return {
         "CPU-seconds of a restart": started,
-        "CPU-seconds per GB read after it": (cpu_seconds(process.pid) - started) / count / VALUE_BYTES * 1e9,
+        "CPU-seconds per GB read after it": (process_cpu_seconds(process.pid) - started)
+        / count
+        / VALUE_BYTES
+        * 1e9,
     }
 
 

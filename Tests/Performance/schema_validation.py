@@ -13,10 +13,10 @@ import tempfile
 import time
 
 from confluent_kafka import Producer
-from validation_cpu import cpu_seconds
 
 from harness import Cluster, create_topic
 from harness.admin import AdminAPI
+from harness.footprint import process_cpu_seconds
 
 # The size of a value, the codec, and the records of one run.
 CASES = [(100, "none", 600_000), (100, "lz4", 600_000), (1_000, "none", 200_000)]
@@ -38,7 +38,7 @@ def measure(
     """Return the records per second, and the nodes' CPU microseconds per record."""
 
     def cpu() -> float:
-        return float(sum(cpu_seconds(node.process.pid) for node in cluster.nodes))
+        return float(sum(process_cpu_seconds(node.process.pid) for node in cluster.nodes))
 
     start, start_cpu = time.monotonic(), cpu()
     for number in range(count):

@@ -17,9 +17,9 @@ from typing import Any
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-from validation_cpu import cpu_seconds
 
 from harness import Cluster, rpc, run, wait_until
+from harness.footprint import process_cpu_seconds
 
 PARTITIONS_PER_TOPIC = 10
 TOPICS_PER_GROUP = 50
@@ -60,7 +60,7 @@ def start(size: int, partitions: int) -> Iterator[Cluster]:
 
 
 def cluster_cpu(cluster: Cluster) -> float:
-    return float(sum(cpu_seconds(node.process.pid) for node in cluster.nodes))
+    return float(sum(process_cpu_seconds(node.process.pid) for node in cluster.nodes))
 
 
 def scrape_time(cluster: Cluster) -> None:

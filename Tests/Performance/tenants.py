@@ -15,9 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import Any
 
-from validation_cpu import cpu_seconds
-
 from harness import MARTLET, PASSWORD, USER, Cluster, run, wait_until
+from harness.footprint import process_cpu_seconds
 
 Report = dict[str, Any]
 QUOTA = 1_000
@@ -128,9 +127,9 @@ def overload(seconds: int, is_secured: bool) -> None:
 
 def measure_cpu(cluster: Cluster, tenant: str | None, count: int, *flags: object) -> float:
     """Microseconds per put, summed over the nodes."""
-    before = sum(cpu_seconds(node.process.pid) for node in cluster.nodes)
+    before = sum(process_cpu_seconds(node.process.pid) for node in cluster.nodes)
     put(cluster, tenant, "--connections", 20, "--outstanding", 20, "--count", count, *flags)
-    return float(sum(cpu_seconds(node.process.pid) for node in cluster.nodes) - before) * 1e6 / count
+    return float(sum(process_cpu_seconds(node.process.pid) for node in cluster.nodes) - before) * 1e6 / count
 
 
 def cpu_per_put(is_secured: bool, count: int = 400_000) -> float:

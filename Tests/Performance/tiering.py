@@ -14,9 +14,9 @@ import time
 from pathlib import Path
 
 from confluent_kafka import KafkaException
-from validation_cpu import cpu_seconds
 
 from harness import Cluster, create_topic, wait_until
+from harness.footprint import process_cpu_seconds
 from harness.s3 import ACCESS_KEY, BUCKET, S3, SECRET_KEY
 
 RECORD_BYTES = 1_000
@@ -73,11 +73,11 @@ def measure(cluster: Cluster, s3: S3, megabytes: int) -> None:
 
     rest, rates, costs = megabytes - megabytes // 10, {}, {}
     for topic in ("local", "tiered"):
-        start = cpu_seconds(pid)
+        start = process_cpu_seconds(pid)
         rates[topic] = rest / produce(cluster, topic, rest)
         if topic == "tiered":
             wait_for_uploads(cluster, megabytes)
-        costs[topic] = (cpu_seconds(pid) - start) / (rest / 1_000)
+        costs[topic] = (process_cpu_seconds(pid) - start) / (rest / 1_000)
     large = resident_after_reading(cluster)
 
     keys = [key for key in s3.objects("bench/") if "/partitions/" in key]

@@ -12,9 +12,8 @@ import tempfile
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from validation_cpu import cpu_seconds
-
 from harness import Cluster, create_topic, free_port
+from harness.footprint import process_cpu_seconds
 
 RECORD_BYTES = 1_000
 BASELINE = "off"
@@ -50,9 +49,9 @@ def measure(env: dict[str, str], puts: int, megabytes: int) -> dict[str, float]:
         create_topic(cluster.start(), "bench")
 
         def microseconds(*words: object) -> float:
-            start = cpu_seconds(node.process.pid)
+            start = process_cpu_seconds(node.process.pid)
             cluster.cli("bench", *words, timeout=1800)
-            return (cpu_seconds(node.process.pid) - start) * 1e6
+            return (process_cpu_seconds(node.process.pid) - start) * 1e6
 
         keys = ["--op", "put", "--connections", 10, "--outstanding", 10, "--key-space", 1_000]
         records = ["--count", megabytes * 1_000_000 // RECORD_BYTES, "--record-bytes", RECORD_BYTES]

@@ -62,21 +62,21 @@ class Message:
             return b"\xff"
         return b"".join(self.encode(values, *field) for field in self.structs[kind]) + bytes(self.flexible)
 
-    def numbers(self, stream, name="", kind=""):
-        """Yield the name, type and value of each numeric field."""
+    def fields(self, stream, name="", kind=""):
+        """Yield the name, type and value of each field that is not a list or a structure."""
         kind, nullable, _ = kind.partition("?")
         if kind in WIDTHS:
             yield name, kind, _integer(stream, WIDTHS[kind])
         elif kind not in self.structs:
             count = _varint(stream) - 1 if self.flexible else _integer(stream, LENGTH_WIDTHS.get(kind, 4))
             if kind in LENGTH_WIDTHS:
-                stream.read(max(count, 0))
+                yield name, kind, stream.read(max(count, 0)).decode(errors="replace")
             else:
                 for _ in range(count):
-                    yield from self.numbers(stream, name, kind[1:-1])
+                    yield from self.fields(stream, name, kind[1:-1])
         elif not nullable or _integer(stream, 1) > 0:
             for field in self.structs[kind]:
-                yield from self.numbers(stream, *field[:2])
+                yield from self.fields(stream, *field[:2])
             for _ in range(self.flexible and _varint(stream)):
                 _varint(stream)
                 stream.read(_varint(stream))
@@ -104,8 +104,11 @@ class API:
         body += self.request.encode(values)
         return struct.pack(">i", len(body)) + body
 
+    def fields(self, frame):
+        return list(self.response.fields(io.BytesIO(frame[4 + self.flexible :])))
+
     def numbers(self, frame):
-        return list(self.response.numbers(io.BytesIO(frame[4 + self.flexible :])))
+        return [field for field in self.fields(frame) if field[1] in WIDTHS]
 
 
 _LINES = outline("".join(path.read_text() for path in (ROOT / "Protocols/kafka").glob("*.messages")))

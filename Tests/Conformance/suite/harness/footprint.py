@@ -9,9 +9,13 @@ from pathlib import Path
 from .cluster import Cluster, Node
 
 
-def cpu_seconds(node: Node) -> float:
+def process_cpu_seconds(pid: int) -> float:
     # The clock ID that clock_getcpuclockid(3) returns on Linux; /proc has only hundredths.
-    return time.clock_gettime(~node.process.pid << 3 | 2)
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def cpu_seconds(node: Node) -> float:
+    return process_cpu_seconds(node.process.pid)
 
 
 def total_cpu_seconds(cluster: Cluster) -> float:
