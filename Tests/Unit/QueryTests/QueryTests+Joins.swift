@@ -23,6 +23,10 @@ extension QueryTests {
         "t JOIN u ON u.topic = 'u' AND u.value ->> 'n' % 2 = t.offset % 2 AND u.key = t.key",
         "t JOIN keys k ON k.value ->> 'n' = t.value ->> 'n' JOIN u ON u.value = k.value",
         "keys k LEFT JOIN t ON t.key = k.key",
+        "t JOIN u ON u.value ->> 'n' BETWEEN t.value ->> 'n' AND t.value ->> 'n' + 2",
+        "t JOIN u ON t.value ->> 'n' BETWEEN u.value ->> 'n' - 1 AND t.offset AND u.key = t.key",
+        "t LEFT JOIN u ON u.value ->> 'n' > t.offset AND t.offset + 2.5 >= u.value ->> 'n'",
+        "t WHERE NOT EXISTS (SELECT 1 FROM u WHERE u.value ->> 'n' > t.value ->> 'n' + 200)",
         "t WHERE NOT EXISTS (SELECT 1 FROM u WHERE u.value ->> 'n' = t.value ->> 'n' * 2)",
         "t WHERE NOT EXISTS (SELECT 1 FROM t b WHERE b.key = t.key AND b.offset > t.offset)",
         "t WHERE (SELECT max(offset) FROM u WHERE key = t.key) >= 0",
@@ -48,7 +52,7 @@ extension QueryTests {
         #expect(try await cluster.run(Query(sql)).statistics.recordsRead == 5 + 1 + 5)
     }
 
-    /// Expects the rows that a query has if its equalities, in braces, are hidden from the planner.
+    /// Expects the rows that a query has if its comparisons, in braces, are hidden from the planner.
     private func expectSameRowsAsNestedLoops(_ template: String) async throws {
         let sql = template.replacing("{", with: "").replacing("}", with: "")
         let loops = template.replacing("{", with: "CASE WHEN ").replacing("}", with: " THEN 1 END")
@@ -80,6 +84,12 @@ extension QueryTests {
             "b.key = a.value ->> 'n'",
             "a.offset = b.key", "b.offset = a.key", "coalesce(a.key, 'a') = ifnull(b.key, 'A')",
             "time(a.offset * 3600, 'unixepoch') = b.key", "(a.key, 1) = (b.key, 1)",
+            "a.value ->> 'n' < b.value ->> 'n'", "b.value ->> 'n' <= a.value ->> 'n'",
+            "b.value ->> 'n' BETWEEN a.value ->> 'n' - 4 AND a.offset",
+            "b.value ->> 'n' <> a.offset",
+            "hex(b.key) >= hex(a.key) COLLATE NOCASE",
+            "b.offset * 2 > a.offset AND b.offset % 5 < a.offset",
+            "b.value ->> 'n' > a.value ->> 'n' AND b.offset > a.offset",
         ] {
             let columns = "SELECT a.offset, b.offset FROM t a"
             try await expectSameRowsAsNestedLoops("\(columns) LEFT JOIN t b ON {\(condition)}")
@@ -120,6 +130,8 @@ extension QueryTests {
             addTables(count: 9)
             cluster.logs["u"]?[0][4].value = ByteSlice(#"{"n":"\#(text)"}"#)
             #expect(try await cluster.error(late)?.code == .invalidQuery)
+            let bounded = join + "t.offset > 1 AND \(u) > \(t) + 9"
+            #expect(try await cluster.error(bounded)?.code == .invalidQuery)
             let guarded = join + "json_type(u.value, '$.n') = 'integer' AND \(u) = \(t)"
             #expect(try await cluster.rows(guarded) == [[8]])
         }

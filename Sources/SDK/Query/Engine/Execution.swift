@@ -75,8 +75,8 @@ struct Execution {
         let plain = try Marks(session.query.sql)
         var numbered = plain
         numbered.numberPaths()
-        let equalities = Equalities(plain.words)
-        session.joins = try Joins(equalities, in: database, session.types)
+        let conditions = JoinConditions(plain.words)
+        session.joins = try Joins(conditions, in: database, session.types)
         let hasTimeParameter = parameters.contains { ValueKind($0) == .time }
         func prepare(_ marks: Marks, hints: [Int: String] = [:]) throws -> Statement? {
             let sql = marks.executed(marksParameters: hasTimeParameter, hints: hints)
@@ -89,7 +89,7 @@ struct Execution {
             return statement
         }
         do {
-            return try prepare(numbered, hints: equalities.calls)
+            return try prepare(numbered, hints: conditions.calls)
         } catch let error as SQLiteError where error.message.hasPrefix("no such column") {
             // A mark renames a subquery's column that has no alias.
             throw QueryError(.invalidQuery, error.message, hint: "name the column with AS")

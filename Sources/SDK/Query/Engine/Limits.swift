@@ -11,6 +11,12 @@ enum Limits {
     /// What a table on the inner side of a join keeps for its next scan.
     static let rescanCacheBytesMax = 16 << 20
 
+    /// The results of `->>` that a join remembers; it starts over beyond that.
+    static let fieldCacheBytesMax = 4 << 20
+
+    /// A statement that has started this many scans reads its rows repeatedly.
+    static let scansBeforeFieldCache = 16
+
     /// The memory of a sort or a temporary table, beyond which SQLite uses temporary files.
     static let sortKibibytes = 16 << 10
 

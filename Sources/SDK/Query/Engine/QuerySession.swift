@@ -16,6 +16,9 @@ final class QuerySession {
     /// Set while the statement runs.
     var joins: Joins?
 
+    /// The scans of topics and keyspaces that have started.
+    var scanCount = 0
+
     /// Where the last value came from, which tells the user near which row a query failed.
     var lastValueOrigin: ValueOrigin?
 

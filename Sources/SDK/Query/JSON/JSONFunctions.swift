@@ -12,6 +12,7 @@ final class JSONFunctions {
 
     /// A query usually reads several fields of each value.
     private var last: (text: ByteSlice, document: JSONDocument?)?
+    private let fields = FieldCache()
 
     private init(_ session: QuerySession, _ database: Database) {
         self.session = session
@@ -72,18 +73,26 @@ final class JSONFunctions {
         return try path.value.text.flatMap { try JSONPath($0).find(in: document.root) }
     }
 
+    private func field(at marked: SQLValue, of text: ByteSlice) throws -> SQLValue {
+        func read() throws -> SQLValue {
+            let document = try document(text)
+            let part = try JSONPath.find(session.types.path(marked), in: document.root)
+            return try part.map(document.value)?.value ?? .null
+        }
+        guard session.scanCount >= Limits.scansBeforeFieldCache else { return try read() }
+        return try fields.value(at: marked, of: text, read)
+    }
+
     private func defineReaders() throws {
         try database.defineFunction("json_valid", argumentCount: 1) { [self] arguments in
             .integer(try arguments[0].text.flatMap(parse) == nil ? 0 : 1)
         }
         try define("->", 2) { try JSONPath.find($1[0].value, in: $0.root).map($0.json) }
-        try define("->>", 2) { [types = session.types] document, further in
-            let marked = further[0].value
-            return try JSONPath.find(types.path(marked), in: document.root).map {
-                let value = try document.value($0).value
-                types.note(value, at: marked)
-                return SQLResult(value: value)
-            }
+        try database.defineFunction("->>", argumentCount: 2) { [self] arguments in
+            guard let text = arguments[0].text else { return .null }
+            let value = try field(at: arguments[1], of: text)
+            session.types.note(value, at: arguments[1])
+            return value
         }
         try define("json_type", 1, 2) { document, further in
             try Self.find(further.first, in: document).map { SQLResult(value: .text($0.typeName)) }

@@ -1,8 +1,11 @@
-/// One place in a statement that scans a table for the rows that equal a value, perhaps many times.
+/// One place in a statement that scans a table for the rows that match a value, perhaps many times.
 ///
 /// The second scan starts an index. Each scan gets its candidates from there, and then continues reading
 /// the table into it, so `EXISTS` and `LIMIT` read no further than they need.
 final class Join {
+    /// The fetched bytes that cost as much as reading a row.
+    private static let bytesPerRow: Int64 = 256
+
     private let plan: ScanPlan
     private let table: any VirtualTable
 
@@ -33,7 +36,6 @@ final class Join {
     /// Starts a scan of the index; returns false if the table has to be scanned instead.
     func start(values: [SQLValue], _ joins: Joins) throws -> Bool {
         guard try prepareIndex(for: Array(values.prefix(plan.constraints.count))) else {
-            rowsScanned += Int64(TableModule.startCost)
             return false
         }
         let probe = Array(values.suffix(plan.lookups.count))
@@ -41,6 +43,11 @@ final class Join {
             try indexed?.rows.candidates(for: $0)
         }
         return true
+    }
+
+    /// Counts the start of a scan without the index, which fetches a whole batch even for one row.
+    func noteStart(bytesRead: Int64) {
+        rowsScanned += Int64(TableModule.startCost) + bytesRead / Self.bytesPerRow
     }
 
     private func prepareIndex(for values: [SQLValue]) throws -> Bool {
@@ -53,7 +60,9 @@ final class Join {
         wider.constraints = zip(plan.constraints, common).filter { $1 != nil }.map(\.0)
         if wider.constraints != plan.constraints {
             // Narrow scans go on until they have cost as much as reading everything.
-            guard let count = try table.rowCount(wider, values: common.compactMap(\.self)),
+            // Bounds may leave more candidates than such a scan has rows.
+            guard plan.lookups.allSatisfy({ $0.relation == .equal }),
+                let count = try table.rowCount(wider, values: common.compactMap(\.self)),
                 rowsScanned >= count
             else { return false }
         }

@@ -25,6 +25,7 @@ final class JoinCursor: TableCursor {
 
     func start(_ plan: ScanPlan, values: [SQLValue]) throws {
         state = .scanning(nil)
+        table.session.scanCount += 1
         if !plan.lookups.isEmpty, let joins = table.session.joins {
             // Values of different types are all candidates, so finding that mistake early saves their comparisons.
             try table.session.types.verify()
@@ -35,7 +36,11 @@ final class JoinCursor: TableCursor {
             }
             state = .scanning(join)
         }
+        let bytesRead = table.session.statistics.bytesRead
         try direct.start(plan, values: Array(values.prefix(plan.constraints.count)))
+        if case .scanning(let join?) = state {
+            join.noteStart(bytesRead: Int64(table.session.statistics.bytesRead - bytesRead))
+        }
     }
 
     func advance() throws {

@@ -22,12 +22,50 @@ struct JoinKey {
         }
     }
 
-    let hash: Int64
+    /// A place in an index, which is a hash for equalities and the number itself for bounds.
+    enum Place {
+        case at(SQLValue), atLeast(SQLValue), atMost(SQLValue), between(SQLValue, SQLValue)
+
+        /// The first is where a row with this key is stored.
+        var values: [SQLValue] {
+            switch self {
+            case .at(let value), .atLeast(let value), .atMost(let value): [value]
+            case .between(let lower, let upper): [lower, upper]
+            }
+        }
+    }
+
+    let place: Place
     let families: [Family]
 
-    /// Takes nil for a value that could not be computed; fails if one is `NULL`, which equals nothing.
-    init?(_ values: [SQLValue?]) {
+    /// Takes nil for a value that could not be computed; fails if one is `NULL`, which matches nothing.
+    init?(_ values: [SQLValue?], _ relations: [Relation]) {
         guard !values.contains(.null) else { return nil }
+        self = relations.contains(.equal) ? Self(hashing: values) : Self(bounds: values, relations)
+    }
+
+    /// Only numbers have an order that no collation changes, so all other values are candidates.
+    private init(bounds values: [SQLValue?], _ relations: [Relation]) {
+        let numbers = values.compactMap { value -> SQLValue? in
+            switch value {
+            case .integer, .real: value
+            default: nil
+            }
+        }
+        guard numbers.count == values.count else {
+            (place, families) = (.at(.null), [.unknown])
+            return
+        }
+        families = [.real]
+        place =
+            switch (relations.firstIndex(of: .atLeast), relations.firstIndex(of: .atMost)) {
+            case (let lower?, let upper?): .between(numbers[lower], numbers[upper])
+            case (_?, nil): .atLeast(numbers[0])
+            case (nil, _): .atMost(numbers[0])
+            }
+    }
+
+    private init(hashing values: [SQLValue?]) {
         var hasher = Hasher()
         families = values.map { value in
             guard let value else { return .unknown }
@@ -35,7 +73,7 @@ struct JoinKey {
             hasher.combine(canonical)
             return family
         }
-        hash = Int64(hasher.finalize())
+        place = .at(.integer(Int64(hasher.finalize())))
     }
 
     private static func reduce(_ value: SQLValue) -> (Family, SQLValue) {

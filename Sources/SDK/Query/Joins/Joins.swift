@@ -7,6 +7,8 @@ final class Joins {
     /// Whether a table may look up rows for the equalities that SQLite itself reports.
     let usesPlainEqualities: Bool
 
+    let hints: [JoinConditions.Hint]
+
     /// For each hint, the statements that compute its sides; nil where that is the column itself.
     private var expressions: [(row: Statement?, probe: Statement?)] = []
     private var joins: [ObjectIdentifier: [Int: Join]] = [:]
@@ -15,10 +17,11 @@ final class Joins {
     /// The memory of all indexes.
     var byteCount: Int { joins.values.lazy.flatMap(\.values).reduce(0) { $0 + $1.byteCount } }
 
-    init(_ equalities: Equalities, in database: Database, _ types: TypeChecks) throws {
+    init(_ conditions: JoinConditions, in database: Database, _ types: TypeChecks) throws {
         self.types = types
-        usesPlainEqualities = !equalities.hasRowInList
-        if equalities.joinsComputedColumn { martlet_sqlite_keep_subqueries(database.handle) }
+        hints = conditions.hints
+        usesPlainEqualities = !conditions.hasRowInList
+        if conditions.joinsComputedColumn { martlet_sqlite_keep_subqueries(database.handle) }
         func prepare(_ sql: String) throws -> Statement? {
             guard sql != ColumnExpression.column else { return nil }
             return try Statement(
@@ -26,8 +29,8 @@ final class Joins {
                 in: database
             )
         }
-        for (number, hint) in equalities.hints.enumerated() {
-            let name = "\(Equalities.hintPrefix)\(number)"
+        for (number, hint) in conditions.hints.enumerated() {
+            let name = "\(JoinConditions.hintPrefix)\(number)"
             try database.defineFunction(name, argumentCount: 2) { _ in .integer(1) }
             expressions.append((try prepare(hint.row), try prepare(hint.probe)))
         }
@@ -39,15 +42,19 @@ final class Joins {
         return join
     }
 
+    func haveSameRowSide(_ one: Lookup, _ other: Lookup) -> Bool {
+        one.column == other.column
+            && one.hint.map { hints[$0].row } == other.hint.map { hints[$0].row }
+    }
+
     /// Computes the key of a row, or of a search for rows, from a column's value for each lookup.
     func key(of values: [SQLValue], for lookups: [Lookup], isProbe: Bool) throws -> JoinKey? {
-        JoinKey(
-            try zip(lookups, values).map { lookup, value in
-                let sides = lookup.hint.map { expressions[$0] }
-                guard let expression = isProbe ? sides?.probe : sides?.row else { return value }
-                return try types.withoutNotes { try Self.evaluate(expression, for: value) }
-            }
-        )
+        let results = try zip(lookups, values).map { lookup, value -> SQLValue? in
+            let sides = lookup.hint.map { expressions[$0] }
+            guard let expression = isProbe ? sides?.probe : sides?.row else { return value }
+            return try types.withoutNotes { try Self.evaluate(expression, for: value) }
+        }
+        return JoinKey(results, lookups.map(\.relation))
     }
 
     /// Returns nil for invalid data, because the statement's other conditions may skip it.

@@ -123,10 +123,9 @@ final class TableModule {
                 return nil
             }
             if code >= SQLITE_INDEX_CONSTRAINT_FUNCTION {
-                return (
-                    index,
-                    Lookup(column: column, hint: Int(code - SQLITE_INDEX_CONSTRAINT_FUNCTION))
-                )
+                let hint = Int(code - SQLITE_INDEX_CONSTRAINT_FUNCTION)
+                let relation = joins.hints[hint].relation
+                return (index, Lookup(column: column, relation: relation, hint: hint))
             }
             var literal: OpaquePointer?
             guard code == SQLITE_INDEX_CONSTRAINT_EQ, joins.usesPlainEqualities,
@@ -136,9 +135,13 @@ final class TableModule {
             else { return nil }
             return (index, Lookup(column: column, hint: nil))
         }
+        let equalities = all.filter { $0.lookup.relation == .equal }
+        if equalities.isEmpty {
+            return all.filter { joins.haveSameRowSide($0.lookup, all[0].lookup) }
+        }
         // SQLite computes the other side of an equality before any condition that guards it; a hint cannot fail.
-        let hinted = all.filter { $0.lookup.hint != nil }.map(\.lookup.column)
-        return all.filter { $0.lookup.hint != nil || !hinted.contains($0.lookup.column) }
+        let hinted = equalities.filter { $0.lookup.hint != nil }.map(\.lookup.column)
+        return equalities.filter { $0.lookup.hint != nil || !hinted.contains($0.lookup.column) }
     }
 
     private static func addTableMethods(to methods: inout sqlite3_module) {
@@ -161,8 +164,8 @@ final class TableModule {
         }
         methods.xFindFunction = { _, _, function, body, _ in
             guard let name = function.map({ String(cString: $0) }),
-                name.hasPrefix(Equalities.hintPrefix),
-                let number = Int32(name.dropFirst(Equalities.hintPrefix.count))
+                name.hasPrefix(JoinConditions.hintPrefix),
+                let number = Int32(name.dropFirst(JoinConditions.hintPrefix.count))
             else { return 0 }
             body?.pointee = { call, _, _ in sqlite3_result_int(call, 1) }
             return SQLITE_INDEX_CONSTRAINT_FUNCTION + number

@@ -19,9 +19,17 @@ struct Constraint: Hashable {
     var ordersTimes = false
 }
 
-/// An equality that narrows no request, but by which a `Join` can index the rows.
+/// How a row's value compares with the value sought; a bound includes that value.
+enum Relation {
+    case equal, atLeast, atMost
+
+    var reversed: Relation { self == .equal ? .equal : self == .atLeast ? .atMost : .atLeast }
+}
+
+/// A comparison that narrows no request, but by which a `Join` can index the rows.
 struct Lookup {
     let column: Int
+    var relation = Relation.equal
 
     /// The number of the hint that has its expressions; nil if the column itself is compared.
     let hint: Int?
@@ -35,7 +43,7 @@ struct ScanPlan {
     /// The constraints whose values the cursor gets.
     var constraints: [Constraint] = []
 
-    /// Their values follow those of the constraints.
+    /// Equalities, or bounds of one expression. Their values follow those of the constraints.
     var lookups: [Lookup] = []
 
     /// A bit for each column that the query uses.

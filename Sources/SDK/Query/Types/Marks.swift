@@ -109,7 +109,7 @@ struct Marks {
     /// The statement that runs: sums and casts check their operands, and what can be a time has `COLLATE`.
     ///
     /// Only a column has a collation of its own. SQLite passes it on to the enclosing expressions and to a
-    /// subquery's columns. `hints` are those of `Equalities.calls`.
+    /// subquery's columns. `hints` are those of `JoinConditions.calls`.
     func executed(marksParameters: Bool, hints: [Int: String] = [:]) -> String {
         var texts = notingTextCalls
         func mark(_ position: Int, _ collation: String = TimeCollation.name) {

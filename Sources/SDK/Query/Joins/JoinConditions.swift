@@ -1,16 +1,17 @@
-/// The conditions `x = y` of a statement in which each side is computed from one column.
+/// The comparisons of a statement in which each side is computed from one column.
 ///
 /// SQLite tells a virtual table only of comparisons with its plain columns, and of functions of them. So
 /// each condition gets hints, such as `AND martlet_join_0(c.value, o.value)`, which are always true.
-struct Equalities {
+struct JoinConditions {
     static let hintPrefix = "martlet_join_"
 
     /// SQLite has this many codes for a table's functions.
     private static let hintsMax = 106
 
-    /// Says that an expression of a row's column must equal one of another column, each written as `?1`.
+    /// Says that an expression of a row's column is compared with one of another column, each written as `?1`.
     struct Hint {
         let row: String
+        let relation: Relation
         let probe: String
     }
 
@@ -41,6 +42,12 @@ struct Equalities {
         "natural", "group", "having", "window", "order", "limit", "union", "except", "intersect",
     ]
 
+    /// Each character of an operator is a word.
+    private static let operators: [(words: [String], relation: Relation)] = [
+        (["=", "="], .equal), (["="], .equal), (["<", "="], .atMost), (["<"], .atMost),
+        ([">", "="], .atLeast), ([">"], .atLeast),
+    ]
+
     init(_ words: SQLWords) {
         self.words = words
         let computed = computedColumns
@@ -64,7 +71,7 @@ struct Equalities {
             default: break
             }
             if ["(", "where", "on", "and", "or"].contains(words[position]) {
-                addEquality(at: position + 1, in: clause, computed)
+                addCondition(at: position + 1, in: clause, computed)
             }
         }
         for (start, end, hasComma) in words.groups {
@@ -77,26 +84,53 @@ struct Equalities {
         }
     }
 
-    private mutating func addEquality(at start: Int, in clause: Clause, _ computed: Set<String>) {
-        guard let left = ColumnExpression(words, at: start), words[left.end] == "=",
-            let right = ColumnExpression(
-                words,
-                at: left.end + (words[left.end + 1] == "=" ? 2 : 1)
-            ),
-            Self.followers.contains(words[right.end]), left.column != right.column
+    private mutating func addCondition(at start: Int, in clause: Clause, _ computed: Set<String>) {
+        guard let left = ColumnExpression(words, at: start),
+            let comparisons = comparisons(at: left.end), let end = comparisons.last?.right.end,
+            Self.followers.contains(words[end])
         else { return }
-        if clause.table != nil || left.table != right.table,
-            [left, right].contains(where: { $0.isColumn && computed.contains($0.name) })
-        {
-            joinsComputedColumn = true
+        for (relation, right) in comparisons where left.column != right.column {
+            if relation == .equal, clause.table != nil || left.table != right.table,
+                [left, right].contains(where: { $0.isColumn && computed.contains($0.name) })
+            {
+                joinsComputedColumn = true
+            }
+            addHint(left, relation, right, in: clause, after: end - 1)
+            addHint(right, relation.reversed, left, in: clause, after: end - 1)
         }
-        for (row, probe) in [(left, right), (right, left)] where hints.count < Self.hintsMax {
-            // SQLite would let the hint of an outer join drop rows of the other tables too.
-            if clause.isOuterJoin, clause.table != row.table { continue }
-            calls[right.end - 1, default: ""] +=
-                " AND \(Self.hintPrefix)\(hints.count)(\(row.column), \(probe.column)) "
-            hints.append(Hint(row: row.sql, probe: probe.sql))
+    }
+
+    /// Reads an operator and its right side, or both bounds of `BETWEEN`.
+    private func comparisons(at start: Int) -> [(relation: Relation, right: ColumnExpression)]? {
+        if words[start] == "between" {
+            guard let lower = ColumnExpression(words, at: start + 1), words[lower.end] == "and",
+                let upper = ColumnExpression(words, at: lower.end + 1)
+            else { return nil }
+            return [(.atLeast, lower), (.atMost, upper)]
         }
+        let next = [words[start], words[start + 1]]
+        guard let found = Self.operators.first(where: { next.starts(with: $0.words) }) else {
+            return nil
+        }
+        return ColumnExpression(words, at: start + found.words.count).map { [(found.relation, $0)] }
+    }
+
+    private mutating func addHint(
+        _ row: ColumnExpression,
+        _ relation: Relation,
+        _ probe: ColumnExpression,
+        in clause: Clause,
+        after position: Int
+    ) {
+        // SQLite would let the hint of an outer join drop rows of the other tables too.
+        guard hints.count < Self.hintsMax, !clause.isOuterJoin || clause.table == row.table else {
+            return
+        }
+        // The plain columns that hold numbers are those whose bounds narrow a scan.
+        guard relation == .equal || !row.isColumn else { return }
+        calls[position, default: ""] +=
+            " AND \(Self.hintPrefix)\(hints.count)(\(row.column), \(probe.column)) "
+        hints.append(Hint(row: row.sql, relation: relation, probe: probe.sql))
     }
 
     /// The aliases of results other than plain columns, and the names in `WITH name(columns)`.
