@@ -71,16 +71,15 @@ extension ConsumerGroup {
         of request: ConsumerHeartbeatRequest,
         _ error: CoordinatorError
     ) -> ConsumerHeartbeatAnswer {
-        if request.pattern != nil { patterns.forget(but: ordered.compactMap(\.pattern)) }
+        if request.pattern != nil { patterns.forget(but: record.members.topicPatterns) }
         return ConsumerHeartbeatAnswer(error: error, member: request.member)
     }
 
     /// Whether the group's subscriptions would still fit in one log entry.
     private func hasRoom(for request: ConsumerHeartbeatRequest) -> Bool {
         guard let subscription = request.subscription else { return true }
-        let others = ordered.reduce(0) { bytes, member in
-            member.id == request.member ? bytes : bytes + member.subscription.byteCount
-        }
+        let own = record.member(request.member)?.subscription.byteCount ?? 0
+        let others = record.members.subscriptionBytes - own
         return others + subscription.byteCount <= CoordinatorLimits.groupBytesMax
     }
 
@@ -146,7 +145,8 @@ extension ConsumerGroup {
 
     /// Removes a member and releases its partitions, without bumping the group epoch.
     mutating func remove(_ id: ByteSlice, _ step: inout ConsumerStep) {
-        guard let member = record.members.removeValue(forKey: id) else { return }
+        guard let member = record.member(id) else { return }
+        record.members[id] = nil
         for partition in member.assigned + member.revoked where holders[partition] == id {
             holders[partition] = nil
         }

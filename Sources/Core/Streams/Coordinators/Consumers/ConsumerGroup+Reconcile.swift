@@ -7,7 +7,7 @@ extension ConsumerGroup {
         let mayDiffer = catalogVersion != catalog.version || step.isEpochRaised
         guard mayDiffer || record.epoch > record.assignmentEpoch else { return }
         // Keep the current targets until every pattern has been resolved.
-        guard patterns.follow(catalog, for: ordered.compactMap(\.pattern)) else { return }
+        guard patterns.follow(catalog, for: record.members.topicPatterns) else { return }
         catalogVersion = catalog.version
         if mayDiffer, topics(in: catalog) != record.topics { raiseEpoch(&step) }
         guard record.epoch > record.assignmentEpoch else { return }
@@ -19,9 +19,8 @@ extension ConsumerGroup {
 
     /// Returns the existing topics that any member subscribes to, sorted by name.
     private func topics(in catalog: TopicCatalog) -> [CatalogTopic] {
-        var names: Set<ByteSlice> = []
-        for member in ordered { names.formUnion(member.subscription) }
-        for pattern in Set(ordered.compactMap(\.pattern)).sorted() {
+        var names = Set(record.members.topicNames)
+        for pattern in record.members.topicPatterns {
             names.formUnion(patterns.topics(of: pattern))
         }
         return names.sorted().compactMap { catalog.topic($0) }
@@ -38,7 +37,7 @@ extension ConsumerGroup {
     private mutating func assign(_ catalog: TopicCatalog, _ step: inout ConsumerStep) {
         precondition(record.epoch > record.assignmentEpoch, "the assignment is already current")
         var claimants = ordered
-        patterns.forget(but: claimants.compactMap(\.pattern))
+        patterns.forget(but: record.members.topicPatterns)
         for place in claimants.indices {
             claimants[place].subscription = topics(for: claimants[place])
         }

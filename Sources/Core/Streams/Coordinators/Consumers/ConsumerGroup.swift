@@ -118,7 +118,7 @@ struct ConsumerGroup: Sendable {
     var phase: ConsumerGroupPhase {
         if record.members.isEmpty { return .empty }
         if record.epoch > record.assignmentEpoch { return .assigning }
-        let isSettled = record.members.values.allSatisfy {
+        let isSettled = record.members.byID.values.allSatisfy {
             $0.epoch == record.assignmentEpoch && $0.assigned == $0.target
         }
         return isSettled ? .stable : .reconciling

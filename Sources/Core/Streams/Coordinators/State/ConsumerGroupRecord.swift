@@ -10,18 +10,18 @@ public struct ConsumerGroupRecord: Sendable, Equatable {
 
     /// The topics from which the targets were computed, sorted by name.
     public internal(set) var topics: [CatalogTopic] = []
-    var members: [ByteSlice: ConsumerMember] = [:]
+    var members = ConsumerMembers()
 
     public func member(_ id: ByteSlice) -> ConsumerMember? { members[id] }
 
     /// The IDs in ascending order, sorted on each access.
-    public var memberIDs: [ByteSlice] { members.keys.sorted() }
+    public var memberIDs: [ByteSlice] { members.byID.keys.sorted() }
 
     mutating func apply(_ change: ConsumerGroupChange) {
         epoch = change.epoch
         assignmentEpoch = change.assignmentEpoch
         if let changed = change.topics { topics = changed }
-        if change.isWhole { members = [:] }
+        if change.isWhole { members = ConsumerMembers() }
         for id in change.removed { members[id] = nil }
         for member in change.changed { members[member.id] = member }
     }

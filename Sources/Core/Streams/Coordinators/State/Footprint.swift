@@ -179,7 +179,7 @@ extension GroupCoordinator {
             for member in stored?.record?.members ?? [] { bytes += member.assignment.count }
             for (_, member) in classic?.members ?? [:] { bytes += Footprint.of(member) }
             for (member, _) in classic?.expected ?? [:] { bytes += Footprint.ofMember(member) }
-            for (_, member) in consumers?.record.members ?? [:] { bytes += Footprint.of(member) }
+            bytes += consumers?.record.members.footprint ?? 0
             return bytes
         }
     }
