@@ -1,6 +1,6 @@
 internal import ArgumentParser
 
-/// The Swift side of the SDK's benchmarks, which the scripts `Tests/Performance/sdk_*.py` drive.
+/// The Swift side of the SDK's benchmarks, which the scripts in `Tests/Performance` drive.
 @main
 struct SDKBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -8,7 +8,7 @@ struct SDKBenchmark: AsyncParsableCommand {
         abstract: "Generates load with the SDK and prints the results as JSON.",
         subcommands: [
             OverheadCommand.self, BrownoutCommand.self, ProduceCommand.self, ConsumeCommand.self,
-            GroupMembersCommand.self,
+            GroupMembersCommand.self, CallCommand.self,
         ]
     )
 }
