@@ -21,7 +21,7 @@ enum SecuritySettings {
             .config, .listener, .allowAnonymous, .adminAPI, .kafkaAuth, .kafkaSessionLifetime,
             .xdsCertificateLifetime, .objectStoreEndpoint, .objectStoreCA, .objectStoreCredentials,
             .objectStoreAuth, .backupOldKeyFile, EtcdSettings.token, EtcdSettings.tokenSeconds,
-            EtcdSettings.gateway,
+            EtcdSettings.gateway, .authorityDirectory, .initialAdminPasswordFile,
         ]
         + Setting.all.filter {
             ["oidc-", "encryption-"].contains(where: $0.name.hasPrefix) && $0 != .vaultNamespace

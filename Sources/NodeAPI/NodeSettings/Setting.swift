@@ -43,6 +43,7 @@ public struct Setting: Sendable, Hashable {
         etcd, etcdAdvertised, kafka, kafkaAdvertised, http, resp, dns, xds, listener,
         allowAnonymous,
         adminAPI, adminHosts, adminQueries, xdsCertificateLifetime,
+        authorityDirectory, certificateHost, certificateLifetime, initialAdminPasswordFile,
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, peerVerifyMemberID, kafkaAuth, kafkaSessionLifetime,
         oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcTokenFile, oidcUserClaim,

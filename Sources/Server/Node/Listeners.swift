@@ -127,6 +127,7 @@ struct Listeners: Sendable {
         on listener: ListenerConfiguration,
         tls: ServerTLS?
     ) throws {
+        try services.initialAdmin.admit(to: listener)
         let home = shards[ShardID.home.number]
         guard let placement = placements[listener.service], !gates.clients.isFull else {
             return try accept(channel, on: listener, tls: tls, shard: home.runtime)
@@ -259,7 +260,7 @@ struct Listeners: Sendable {
             )
             let session = KafkaSession(shard.front(KafkaFront.self), listener: kafka)
             session.isFromOwnAddress = channel.isFromOwnAddress
-            if let identifying, listener.tls?.clientAuthority != nil {
+            if let identifying, listener.tls?.verifyingAuthority != nil {
                 session.identifyByCertificate { [weak identifying] in
                     identifying?.peerCommonName
                 } subject: { [weak identifying] in
@@ -313,7 +314,7 @@ extension HTTPConnection {
             isEncrypted: listener.tls != nil
         )
         tracked = ConnectionTracker.connection(of: channel)
-        guard listener.identifiesUserByCertificate, listener.tls?.clientAuthority != nil else {
+        guard listener.identifiesUserByCertificate, listener.tls?.verifyingAuthority != nil else {
             return
         }
         certificateName = { [weak channel] in

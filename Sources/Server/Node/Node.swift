@@ -59,6 +59,8 @@ public final class Node: Sendable {
             log: log
         )
         startup.configuration.pools = MemoryPools(totalBytes: given.memory.totalBytes)
+        startup.configuration.initialAdminPassword =
+            try InitialAdmin.password(for: startup.configuration, in: startup.directory)
         let configuration = startup.configuration
         let recovered = try await NodeStorage.recover(
             for: configuration,
@@ -122,6 +124,7 @@ public final class Node: Sendable {
                 let onEnd = directory.noting(onEnd)
                 try await host.start(shard, from: recovered, in: directory, log: log, onEnd: onEnd)
             }
+            host.services.initialAdmin.start(on: host.services.authenticator.node, log: log)
             await host.policies.settle()
             listeners = try await Listeners(
                 shards: host.shards,
@@ -178,7 +181,10 @@ public final class Node: Sendable {
     public func waitForRegistrationIfAlone() async {
         guard configuration.firstPeers.isEmpty else { return }
         let deadline = ContinuousClock.now + .seconds(3)
-        await waitForMetadata { $0?.hasStarted(configuration.id) == true || deadline < .now }
+        await waitForMetadata {
+            $0?.hasStarted(configuration.id) == true && !host.services.initialAdmin.isPending
+                || deadline < .now
+        }
     }
 
     private func waitForMetadata(until isDone: (MetadataImage?) -> Bool) async {

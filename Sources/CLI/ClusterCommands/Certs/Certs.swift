@@ -2,6 +2,8 @@ import ArgumentParser
 import FoundationEssentials
 import MartletCLISupport
 import MartletHost
+import MartletNode
+import MartletNodeSettings
 import MartletPKI
 import MartletResources
 
@@ -51,7 +53,7 @@ struct Certs: ParsableCommand {
                 fix: "issue certificates with the existing CAs, or use another --dir"
             )
             Row.show(rows, with: output)
-            Output.note("keep the CA keys off the nodes: whoever has them can act as anyone")
+            Output.note("keep the CA keys secret: whoever has them can act as anyone")
         }
     }
 
@@ -117,10 +119,10 @@ struct Certs: ParsableCommand {
                 memberID: memberID
             )
             var files = CertificateFiles(directory: location.directory)
-            let clientCA = try StoredAuthority(.client, in: location.directory)
+            let clientCA = try location.authority(.client)
             var rows: [Row] = []
             if !subjects.nodes.isEmpty {
-                let peerCA = try StoredAuthority(.peer, in: location.directory)
+                let peerCA = try location.authority(.peer)
                 for node in subjects.nodes {
                     rows += try issue(node, peerCA: peerCA, clientCA: clientCA, into: &files)
                 }
@@ -185,6 +187,14 @@ struct Certs: ParsableCommand {
 
         func validate() throws {
             if directory.isEmpty { throw ValidationError("--dir is empty.") }
+        }
+
+        func authority(_ role: AuthorityRole) throws(CommandFailure) -> StoredAuthority {
+            do {
+                return try StoredAuthority(role, in: directory)
+            } catch {
+                throw CommandFailure(error)
+            }
         }
     }
 

@@ -78,4 +78,10 @@ public struct ServerTLSFiles: Sendable, Hashable {
 
     /// Set if the node creates `certificate` and `key`.
     public var selfSigned: SelfSignedFiles?
+
+    /// Without `clientAuthority`, clients may still log in with a certificate signed by one of these CAs.
+    public var optionalAuthority: String?
+
+    /// The CAs that verify a client's certificate, whether or not one is required.
+    public var verifyingAuthority: String? { clientAuthority ?? optionalAuthority }
 }

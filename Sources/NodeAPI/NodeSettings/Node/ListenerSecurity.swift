@@ -23,6 +23,12 @@ struct ListenerSecurity {
         if let own = try SelfSignedFiles(settings, forPeers: false) {
             files = ServerTLSFiles(certificate: own.certificate, key: own.key, selfSigned: own)
         }
+        if let directory = try AuthoritySettings(settings)?.directory {
+            let issuer = AuthorityRole.client.certificate(in: directory)
+            let key = AuthorityRole.client.key(in: directory)
+            files = files ?? ServerTLSFiles(certificate: issuer, key: key)
+            files?.optionalAuthority = issuer
+        }
         if let authority {
             guard files != nil else {
                 throw CLIError(

@@ -55,6 +55,13 @@ public struct NodeConfiguration: Sendable {
     /// Nil if nodes connect in plain text.
     public var peerTLS: PeerTLSFiles?
 
+    /// Set if the node issues its own certificates.
+    public var authority: AuthoritySettings?
+    public var initialAdminPasswordFile: String?
+
+    /// The contents of that file, set at the start if the node has yet to secure its new cluster.
+    public var initialAdminPassword: String?
+
     /// The nodes named in the settings, including this one, sorted by name.
     public var members: [Member]
 

@@ -23,7 +23,9 @@ public struct PeerTLSFiles: Sendable, Hashable {
     /// Nil if nodes connect in plain text.
     init?(_ settings: Settings) throws(CLIError) {
         let verifiesMemberID = try settings[.peerVerifyMemberID]?.boolean() ?? false
-        authority = try settings[.peerCA].map(settings.path)
+        let issuer = try AuthoritySettings(settings)?.directory
+        authority =
+            try settings[.peerCA].map(settings.path) ?? issuer.map(AuthorityRole.peer.certificate)
         rules = try CertificateRules(settings, forPeers: true, hasAuthority: authority != nil)
         let skipsHost = try settings.nonEmpty(EtcdSettings.peerSkipHostCheck)?.boolean() ?? false
         verifiesHost = authority != nil && !skipsHost
@@ -32,12 +34,17 @@ public struct PeerTLSFiles: Sendable, Hashable {
         let dialling = [EtcdSettings.peerDiallingCertificate, EtcdSettings.peerDiallingKey]
         diallingCertificate = try settings.nonEmpty(dialling[0]).map(settings.path)
         diallingKey = try settings.nonEmpty(dialling[1]).map(settings.path)
+        let own: [Setting] = [.peerCertificate, .peerKey]
+        let isIssued = issuer != nil && selfSigned == nil && own.allSatisfy { settings[$0] == nil }
+        if isIssued, verifiesMemberID { throw Self.unboundByIssuer }
         var required: [Setting] =
-            selfSigned == nil ? [.peerCertificate, .peerKey, .peerCA] : [.peerCA]
+            (selfSigned == nil && !isIssued ? own : []) + (issuer == nil ? [.peerCA] : [])
         if dialling.contains(where: { settings.nonEmpty($0) != nil }) { required += dialling }
 
-        let ownCertificate = try settings[.peerCertificate].map(settings.path)
-        let ownKey = try settings[.peerKey].map(settings.path)
+        let ownCertificate =
+            try settings[.peerCertificate].map(settings.path)
+            ?? issuer.map(AuthorityRole.peer.certificate)
+        let ownKey = try settings[.peerKey].map(settings.path) ?? issuer.map(AuthorityRole.peer.key)
         let missing = required.filter { settings.nonEmpty($0) == nil }
         let isMutual = try settings[EtcdSettings.peerCertificateAuth]?.boolean() ?? false
         guard missing.isEmpty || missing == required && !isMutual && !verifiesMemberID else {
@@ -50,6 +57,12 @@ public struct PeerTLSFiles: Sendable, Hashable {
         self.key = key
         self.verifiesMemberID = verifiesMemberID
     }
+
+    private static let unboundByIssuer = CLIError(
+        failure: "--peer-verify-member-id contradicts --ca-dir",
+        cause: "a node that holds the CA's key can issue a certificate for any member",
+        fix: "remove it, or give the node --peer-cert-file and --peer-key-file instead of the CA's key"
+    )
 
     static func incomplete(_ failure: String) -> CLIError {
         CLIError(

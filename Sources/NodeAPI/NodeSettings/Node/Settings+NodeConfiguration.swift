@@ -39,6 +39,8 @@ extension Settings {
         node.tlsRestrictions = try TLSRestrictions(self)
         node.anonymousAccess = try AnonymousAccess(self)
         node.adminAPI = try AdminAPISettings(self)
+        node.authority = try AuthoritySettings(self)
+        node.initialAdminPasswordFile = try self[.initialAdminPasswordFile].map(path)
         node.dns = try DNSSettings(self)
         node.oidc = try OIDCSettings(self)
         node.sharedObjectStore = try ObjectStoreSettings(.objectStore, in: self)
@@ -81,6 +83,7 @@ extension Settings {
         let hasAPI = has(.http) && node.adminAPI.mode != .off
         let rules: [(settings: [Setting], needs: String, isMet: Bool)] = [
             ([.tlsMinVersion, .tlsMaxVersion, .cipherSuites], "--cert-file", hasTLS),
+            ([.certificateHost, .certificateLifetime], "--ca-dir", node.authority != nil),
             ([.cacheMemory, .cacheEviction], "--resp", has(.resp)),
             ([.dnsDomain], "--dns", has(.dns)),
             ([.resolveDomains], "--dns or --xds", has(.dns) || has(.xds)),
@@ -99,7 +102,7 @@ extension Settings {
     }
 
     private func readEtcdSettings(into node: inout NodeConfiguration) throws(CLIError) {
-        let verifiesClients = node.listeners.contains { $0.tls?.clientAuthority != nil }
+        let verifiesClients = node.listeners.contains { $0.tls?.verifyingAuthority != nil }
         node.clientCertificateRules = try CertificateRules(
             self,
             forPeers: false,

@@ -9,6 +9,7 @@ internal import NIOCore
 /// Answers the HTTP port's probes by asking the etcd front on the home shard.
 struct HomeShardProbes: NodeProbes {
     let runtime: NodeRuntime
+    let initialAdmin: InitialAdmin
 
     func respond(to request: HTTPRequest, on connection: HTTPConnection) async -> Response {
         let host = request.authority.map { [(name: "host", value: $0)] } ?? []
@@ -23,7 +24,14 @@ struct HomeShardProbes: NodeProbes {
         runtime.execute(on: .home, with: EtcdFront.self) { front in
             front.probe(probe) { continuation.yield($0) }
         }
-        for await reply in replies { return Response(reply) }
+        for await reply in replies {
+            let asksReadiness = ["/readyz", "/health"].contains { request.path?.hasPrefix($0) == true }
+            guard asksReadiness, reply.status == 200, initialAdmin.isPending else {
+                return Response(reply)
+            }
+            let body = ByteBuffer(string: "waiting for the initial admin to be created\n")
+            return Response(status: .serviceUnavailable, body: ResponseBody(byteBuffer: body))
+        }
         return Response(status: .serviceUnavailable)
     }
 }

@@ -12,7 +12,7 @@ extension NodeConfiguration {
         log: Log
     ) -> HTTPFront {
         HTTPFront(
-            probes: HomeShardProbes(runtime: runtime),
+            probes: HomeShardProbes(runtime: runtime, initialAdmin: services.initialAdmin),
             services: httpServices(services, backups: backups),
             limits: httpLimits,
             memory: connectionBudget(),

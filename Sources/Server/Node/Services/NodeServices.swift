@@ -9,6 +9,7 @@ internal import MartletServices
 /// The services that a node runs as clients of its own fronts.
 final class NodeServices: Sendable {
     let authenticator: Authenticator
+    let initialAdmin: InitialAdmin
     let routes: [any APIRoutes]
     let flags: FlagService
     let discovery: DiscoveryService
@@ -27,9 +28,10 @@ final class NodeServices: Sendable {
         cache: CacheNode,
         log: Log
     ) {
+        initialAdmin = InitialAdmin(configuration)
         authenticator = Authenticator(
             node: node,
-            allowsAnonymous: configuration.adminAPI.mode == .anonymous,
+            allowsAnonymous: configuration.adminAPI.mode == .anonymous && !initialAdmin.isPending,
             audit: runtime.audit,
             tokens: runtime.settings.tokens,
             logins: runtime.logins
@@ -64,6 +66,7 @@ final class NodeServices: Sendable {
     }
 
     func stop() async {
+        await initialAdmin.stop()
         await discovery.dns.stop()
         await cache.stop()
         await keyspaces.stop()

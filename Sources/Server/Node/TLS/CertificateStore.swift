@@ -37,7 +37,7 @@ final class CertificateStore: Sendable {
     /// Reads every file, and watches them for as long as the store exists.
     init(_ configuration: NodeConfiguration, isDryRun: Bool = false, log: Log) throws(CLIError) {
         if !isDryRun { try configuration.createSelfSignedFiles(log: log) }
-        var files = TLSFiles(configuration)
+        var files = TLSFiles(configuration, issuer: try NodeIssuer(configuration))
         let listeners: [Listener]
         do {
             listeners = try files.listeners(configuration.listeners)
@@ -152,13 +152,15 @@ private struct TLSFiles: Sendable {
     /// The filters that have a CRL, with the indexes of their files in `revocations` and `bundles`.
     private var filters: [(filter: CertificateFilter, list: Int, bundle: Int)] = []
     private let clientRules: CertificateRules
+    private let issuer: NodeIssuer?
     private let restrictions: TLSRestrictions
     private let usesEtcdFlags: Bool
 
     /// Why the TLS library did not accept files that could be read.
     var updateFailure: CLIError?
 
-    init(_ configuration: NodeConfiguration) {
+    init(_ configuration: NodeConfiguration, issuer: NodeIssuer?) {
+        self.issuer = issuer
         restrictions = configuration.tlsRestrictions
         clientRules = configuration.clientCertificateRules
         usesEtcdFlags = configuration.etcdBootstrap != nil
@@ -182,7 +184,7 @@ private struct TLSFiles: Sendable {
         try configurations.map { listener in
             guard let paths = listener.tls else { return (listener, nil) }
             let own = try configuration(for: paths, of: listener.service)
-            let filter = try makeFilter(clientRules, paths.clientAuthority, "--client-crl-file")
+            let filter = try makeFilter(clientRules, paths.verifyingAuthority, "--client-crl-file")
             return (listener, try ServerTLS(own, filter: filter))
         }
     }
@@ -193,11 +195,12 @@ private struct TLSFiles: Sendable {
     ) throws -> TLSConfiguration {
         let own = try identity(paths.certificate, paths.key, ("--cert-file", "--key-file"))
         let option = usesEtcdFlags ? "--trusted-ca-file" : "--client-ca-file"
-        let authorities = try paths.clientAuthority.map { try bundle($0, option) }
+        let authorities = try paths.verifyingAuthority.map { try bundle($0, option) }
         return try ServerTLS.configuration(
             chain: own.chain,
             key: own.key,
             clientAuthorities: authorities,
+            requiresCertificate: paths.clientAuthority != nil,
             restrictions: restrictions,
             service: service
         )
@@ -304,7 +307,7 @@ private struct TLSFiles: Sendable {
             + bundles.map { (path: $0.paths.first, isCA: true, expiry: $0.contents.expiry) }
         let uses: [(name: String, isCA: Bool, paths: [String?])] = [
             ("server", false, servers.map { $0.certificate }),
-            ("client_ca", true, servers.map { $0.clientAuthority }),
+            ("client_ca", true, servers.map { $0.verifyingAuthority }),
             ("peer", false, [peer?.certificate, peer?.diallingCertificate]),
             ("peer_ca", true, [peer?.authority]),
         ]
@@ -350,7 +353,10 @@ private struct TLSFiles: Sendable {
     ) throws(CLIError) -> TLSIdentity {
         let paths = [certificate, key]
         if let known = identities.first(where: { $0.paths == paths }) { return known.contents }
-        let watched = try WatchedPEM(paths) { () throws(CLIError) -> TLSIdentity in
+        let watched = try WatchedPEM(paths) { [issuer] () throws(CLIError) -> TLSIdentity in
+            if let issuer, let role = issuer.settings.role(certificate: certificate, key: key) {
+                return try issuer.issue(by: role)
+            }
             let read = try PEMFile.identity(certificate: certificate, key: key, options: options)
             return TLSIdentity(chain: read.chain, key: read.key)
         }

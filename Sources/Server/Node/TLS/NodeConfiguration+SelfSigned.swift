@@ -10,14 +10,11 @@ extension NodeConfiguration {
     /// Creates the certificates of `--auto-tls` and `--peer-auto-tls`, unless they exist and have not expired.
     func createSelfSignedFiles(log: Log) throws(CLIError) {
         if let files = listeners.compactMap({ $0.tls?.selfSigned }).first {
-            let advertised = clientURLs.compactMap { Address(Address.authority($0[...])) }
-            let own = listeners.filter { $0.tls?.selfSigned != nil }.flatMap {
-                [$0.address, $0.advertisedAddress]
-            }
-            try create(files, for: own + advertised, log: log)
+            let own = listeners.filter { $0.tls?.selfSigned != nil }
+            try create(files, for: clientAddresses(of: own), log: log)
         }
         if let files = peerTLS?.selfSigned {
-            try create(files, for: [peer, peerAdvertised].compactMap { $0 }, log: log)
+            try create(files, for: ownPeerAddresses, log: log)
         }
     }
 
@@ -33,12 +30,10 @@ extension NodeConfiguration {
             )
             if chain[0].notValidAfter > time(nil) { return }
         }
-        let named = Set(addresses.map(\.host) + ["localhost", "127.0.0.1", "::1"])
-        let hosts = named.filter(CertificateAuthority.isValidHost).sorted()
         do {
             let issued = try CertificateAuthority.create(
                 name: "Martlet",
-                hosts: hosts,
+                hosts: Self.certifiable(addresses),
                 days: files.days
             )
             let contents = [(files.key, issued.key), (files.certificate, issued.certificate)]

@@ -23,11 +23,12 @@ final class ServerTLS: Sendable {
         current.withLock { $0 = context }
     }
 
-    /// With `clientAuthorities`, clients must present a certificate signed by one of them.
+    /// With `clientAuthorities`, a client's certificate must be signed by one of them.
     static func configuration(
         chain: [NIOSSLCertificate],
         key: NIOSSLPrivateKey,
         clientAuthorities: [NIOSSLCertificate]?,
+        requiresCertificate: Bool,
         restrictions: TLSRestrictions,
         service: ListenerConfiguration.Service
     ) throws -> TLSConfiguration {
@@ -46,7 +47,8 @@ final class ServerTLS: Sendable {
         configuration.applicationProtocols = servesGRPC ? ["h2", "http/1.1"] : ["http/1.1", "h2"]
         configuration.trustRoots = try TLSPolicy.trustRoots(clientAuthorities ?? [])
         if clientAuthorities != nil {
-            configuration.certificateVerification = .noHostnameVerification
+            configuration.certificateVerification =
+                requiresCertificate ? .noHostnameVerification : .optionalVerification
         }
         return configuration
     }

@@ -68,7 +68,8 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
         let isSettled = stamps == polled
         polled = stamps
         let hasChanged = stamps != read
-        let isDue = hasChanged || retryTime.map { $0 <= now } ?? false
+        let isRetried = retryTime.map { $0 <= now } ?? false
+        let isDue = hasChanged || isRetried || contents.needsRenewal(at: now)
         // A pipe was consumed at the start, and opening it again could block.
         guard isForced || isSettled && isDue, !stamps.contains(where: { $0?.kind == .other })
         else { return nil }
@@ -118,9 +119,14 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
 protocol PEMContents: Sendable, Equatable {
     /// The contents are usable while at least one of these is valid, and always if there are none.
     var deciding: [NIOSSLCertificate] { get }
+
+    /// Whether to load the contents again although their files have not changed.
+    func needsRenewal(at now: time_t) -> Bool
 }
 
 extension PEMContents {
+    func needsRenewal(at now: time_t) -> Bool { false }
+
     var expiry: time_t { deciding.map(\.notValidAfter).max() ?? 0 }
 
     /// Nil if the contents are valid at that time.
@@ -141,7 +147,12 @@ struct TLSIdentity: PEMContents {
     let chain: [NIOSSLCertificate]
     let key: NIOSSLPrivateKey
 
+    /// Set if the node has issued it; it is replaced outside this period, so also if the clock is set back.
+    var freshPeriod: Range<time_t>?
+
     var deciding: [NIOSSLCertificate] { Array(chain.prefix(1)) }
+
+    func needsRenewal(at now: time_t) -> Bool { freshPeriod?.contains(now) == false }
 }
 
 /// The certificates of a CA file.
