@@ -2,6 +2,8 @@ package import ArgumentParser
 
 /// The commands that administer a cluster and its tenants.
 package enum ClusterCommands {
+    package static let initialize: any ParsableCommand.Type = Init.self
+    package static let join: any ParsableCommand.Type = Join.self
     package static let contexts: any ParsableCommand.Type = Contexts.self
     package static let users: any ParsableCommand.Type = Users.self
     package static let tenants: any ParsableCommand.Type = Tenants.self

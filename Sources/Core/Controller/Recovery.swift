@@ -45,11 +45,14 @@ public enum InternalSetting {
     /// Starts the names of the cluster settings that keep a node's audit records while their topic is down.
     public static let parkedAuditPrefix = "audit.parked."
 
+    /// Starts the names of the cluster settings that keep the hashes and uses of join tokens.
+    public static let joinTokenPrefix = "join.token."
+
     public static func includes(_ name: String) -> Bool {
         names.contains(name)
             || [
                 quotaRaisePrefix, restoreJobPrefix, restorePositionsPrefix, parkedAuditPrefix,
-                IdentifierResets.settingPrefix,
+                joinTokenPrefix, IdentifierResets.settingPrefix,
             ].contains(
                 where: name.hasPrefix
             )

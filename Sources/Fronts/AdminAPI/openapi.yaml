@@ -53,6 +53,33 @@ paths:
       tags: [cluster]
       responses:
         "201": {description: The new member., content: {application/json: {schema: {type: object, required: [id], properties: {id: {type: string}}}}}}
+  /join-tokens:
+    get:
+      operationId: listJoinTokens
+      summary: Lists the join tokens that have not expired, without their secrets. For cluster admins.
+      tags: [cluster]
+    post:
+      operationId: createJoinToken
+      summary: Creates a token for `martlet join`, on a node with `--ca-dir`. For cluster admins.
+      tags: [cluster]
+      responses:
+        "201": {description: The token and the address to join at.}
+  /join-tokens/{name}:
+    delete:
+      operationId: deleteJoinToken
+      summary: Deletes a join token by its ID. For cluster admins.
+      tags: [cluster]
+  /join:
+    get:
+      operationId: getJoinOffer
+      summary: Returns the client CA's certificates, which a join token pins, and the node's time.
+      tags: [cluster]
+      security: []
+    post:
+      operationId: join
+      summary: Redeems a join token, adds the member, and returns the CAs with their keys. It needs TLS, and can be repeated with the same `claim`.
+      tags: [cluster]
+      security: []
   /nodes/{id}:
     parameters: [{name: id, in: path, required: true, schema: {type: string, pattern: "^[0-9a-f]{1,16}$"}}]
     patch:

@@ -21,7 +21,8 @@ enum SecuritySettings {
             .config, .listener, .allowAnonymous, .adminAPI, .kafkaAuth, .kafkaSessionLifetime,
             .xdsCertificateLifetime, .objectStoreEndpoint, .objectStoreCA, .objectStoreCredentials,
             .objectStoreAuth, .backupOldKeyFile, EtcdSettings.token, EtcdSettings.tokenSeconds,
-            EtcdSettings.gateway, .authorityDirectory, .initialAdminPasswordFile,
+            EtcdSettings.gateway, .authorityDirectory, .certificateLifetime,
+            .initialAdminPasswordFile,
         ]
         + Setting.all.filter {
             ["oidc-", "encryption-"].contains(where: $0.name.hasPrefix) && $0 != .vaultNamespace

@@ -102,6 +102,7 @@ struct Martlet: AsyncParsableCommand {
               martlet topic create orders && martlet produce orders hello
               redis-cli set greeting hello
               martlet demo                 run three local nodes
+              sudo martlet init            start a secured cluster; others then run 'martlet join'
               martlet context --help       save a cluster's endpoints and credentials
 
             Shell completion: martlet --generate-completion-script bash|zsh|fish
@@ -111,7 +112,8 @@ struct Martlet: AsyncParsableCommand {
             CommandGroup(
                 name: "Node",
                 subcommands: [
-                    ServerCommands.start, ServerCommands.config, ServerCommands.demo,
+                    ClusterCommands.initialize, ClusterCommands.join, ServerCommands.start,
+                    ServerCommands.config, ServerCommands.demo,
                     ServerCommands.recover,
                 ]
             ),

@@ -246,7 +246,7 @@ def test_the_unit_and_the_guide_name_one_marker_file():
     unit = (ROOT / "Packaging/martlet.service").read_text()
     marker = re.search("^Environment=MARTLET_MARKER_FILE=(/var/lib/(.*)/.*)", unit, re.M)
     assert f"\nStateDirectory={marker[2]}\n" in unit
-    assert f"marker-file: {marker[1]}\n" in guide("bootstrap")[0].input
+    assert f"marker-file: {marker[1]}\n" in guide("bootstrap", "Without TLS and logins")[0].input
 
 
 @pytest.mark.parametrize("secured", [False, pytest.param(True, marks=long)])

@@ -1,4 +1,4 @@
-"""A newcomer follows the guides on one cluster: start, grow, secure, tenant, backup, upgrade, restore."""
+"""A newcomer follows the guides on one cluster: start, rotate, tenant, backup, upgrade, restore."""
 
 import json
 import shutil
@@ -9,11 +9,11 @@ import pytest
 from harness import wait_until
 from harness.machines import NODES, Machines, guide
 
-PAGES = ("bootstrap", "scale", "secure", "tenants", "acls", "backup", "upgrade", "rolling-restart", "restore")
-PAGES += ("lost-password",)
+PAGES = ("scale", "tenants", "acls", "backup", "upgrade", "rolling-restart", "restore", "lost-password")
+OPEN = ("bootstrap", "Without TLS and logins")
 BOB = "--context acme --user acme/bob --password-file bob.txt"
 MEMBERS = "etcdctl member list --dial-timeout=30s --command-timeout=30s"
-ON_N1 = "--endpoints 10.0.0.1:2379 --cacert /etc/martlet/tls/client-ca.pem"
+ON_N1 = "--context '' --endpoints 10.0.0.1:2379 --cacert /etc/martlet/ca/client-ca.pem"
 CURL = "curl -fsS --cacert certs/client-ca.pem"
 
 
@@ -33,63 +33,22 @@ def sync(machines):
             machines.eventually(f"martlet acl list --context prod --endpoints 10.0.0.{node[1]}:2379")
 
 
-def wait_for_feature_level(machines):
-    def is_reached():
-        status = json.loads(machines.shell(f"martlet cluster upgrade status -o json {ON_N1}", "n1").stdout)
-        return status["level"] == status["newest_level"]
-
-    wait_until(is_reached, "the new cluster's feature level", ignore=AssertionError)
-
-
 def assert_first_data_is_there(machines):
     assert output(machines, "kv get color --values-only") == "blue\n"
     assert output(machines, "consume orders") == "first\nsecond\n"
-    assert output(machines, "kv get origin --values-only") == "dev\n"
-    assert output(machines, "consume trial") == "one\ntwo\n"
 
 
-def start(machines):
-    """The first node takes over the data of a --dev node, which could not grow."""
-    ports = "--etcd 10.0.0.1:2379 --kafka 10.0.0.1:9092 --http 10.0.0.1:8080 --allow-anonymous all"
-    machines.start("n1", f"start --dev --data-dir /var/lib/martlet {ports}")
-    machines.shell("martlet context create trial --endpoints 10.0.0.1:2379")
-    machines.eventually("martlet kv put origin dev")
-    machines.shell("martlet topic create trial; martlet produce trial one two")
-    assert output(machines, "consume trial --group early -n 1") == "one\n"
-    fails(machines, "cluster add 10.0.0.2:2380", 1, "--name n1 --cluster n1=HOST:PORT")
-    assert len(machines.shell(f"{MEMBERS} --endpoints 10.0.0.1:2379").stdout.splitlines()) == 1
-    (machines.folder / "reader/contexts").unlink()
-    machines.services["n1"].stop()
-    machines.follow("bootstrap")
-    machines.eventually(f"{MEMBERS} --endpoints 10.0.0.1:2379 | grep http://10.0.0.1:2380")
-
-
-def grow(machines, files=True):
+def grow(machines):
     for node in NODES[1:]:
-        machines.follow("scale", "Add a node", "n2", node, files)
-        # A node registers its name just after it is ready, sooner than a reader can type.
-        machines.eventually(f"martlet cluster status | grep -w {node}")
+        machines.follow("scale", "Add a node", "n2", node)
     machines.follow("scale", "Wait for the rebalance")
 
 
-def secure(machines):
-    machines.follow("secure", "Turn on TLS")
-    assert "optional" in output(machines, "cluster secure --status")
-    fails(machines, "tenant create early", 1, "cluster secure")
-    machines.shell("echo secret >legacy.txt; martlet user create legacy <legacy.txt")
-    *preparation, require, close = guide("secure", "Require authentication")
-    for step in preparation:
-        machines.run_step(step)
-    fails(machines, "cluster secure --admin root --user ''", 1, "locked out")
-    fails(machines, "cluster secure --admin root --password-file legacy.txt", 77, "authentication failed")
-    warnings = machines.run_step(require).stderr
-    assert "have no ACLs" in warnings and "legacy" in warnings
-    machines.run_step(close)
+def use_every_port(machines):
     fails(machines, "kv get color --user ''", 77, "requires a login")
-    machines.follow("secure", "Use the cluster")
     redis = "redis-cli -h 10.0.0.2 --tls --cacert certs/client-ca.pem"
     assert "NOAUTH" in machines.shell(f"{redis} get color").stdout
-    machines.eventually(f"REDISCLI_AUTH=$(cat root.txt) {redis} --user root set color red | grep OK")
+    machines.eventually(f"REDISCLI_AUTH=$(cat admin.txt) {redis} --user admin set color red | grep OK")
     machines.follow("monitoring", "Scrape the nodes")
     machines.eventually(
         f"{CURL} -u prometheus:$(cat prometheus.txt) https://10.0.0.2:2379/metrics | grep orders"
@@ -97,10 +56,26 @@ def secure(machines):
 
     console = "https://10.0.0.1:8443"
     assert "<title>" in machines.shell(f"{CURL} {console}/").stdout
-    password = (machines.folder / "reader/root.txt").read_text().strip()
-    login = json.dumps({"user": "root", "password": password})
+    password = (machines.folder / "reader/admin.txt").read_text().strip()
+    login = json.dumps({"user": "admin", "password": password})
     machines.shell(f"{CURL} -c cookies --json @- {console}/api/v1/session", input=login)
-    assert "payments" in machines.shell(f"{CURL} -b cookies {console}/api/v1/topics").stdout
+    assert "orders" in machines.shell(f"{CURL} -b cookies {console}/api/v1/topics").stdout
+
+
+def rotate_the_cas(machines):
+    """The later guides restart every node, which then has only the new CAs."""
+
+    def reloads():
+        return [service.log.count("reloaded TLS file") for service in machines.services.values()]
+
+    machines.shell("cp certs/client-ca.pem old-ca.pem")
+    for step in guide("certificates", "Rotate a CA"):
+        before = reloads()
+        machines.run_step(step)
+        if "on every node" in step.command:
+            wait_until(lambda old=before: all(map(int.__gt__, reloads(), old)), "the nodes to reload")
+            machines.shell("martlet cluster health")
+    assert machines.shell("martlet kv get color --cacert old-ca.pem", check=False).returncode != 0
 
 
 def lose_the_founder(machines):
@@ -108,7 +83,6 @@ def lose_the_founder(machines):
     sync(machines)
     machines.eventually("{ martlet cluster status || true; } | grep 'n1.*\\(down\\|unreachable\\)'")
     assert_first_data_is_there(machines)
-    assert output(machines, "consume trial --group early") == "two\n"
 
 
 def add_a_tenant(machines):
@@ -147,20 +121,35 @@ def grant_and_revoke(machines):
 
 
 def lose_the_password(machines):
-    machines.shell("mv root.txt old.txt; echo replacement >root.txt")
+    machines.shell("mv admin.txt old.txt; echo interim >admin.txt")
     fails(machines, "user list", 77, "authentication failed")
+    for step in guide("lost-password")[:3]:
+        machines.run_step(step, typed="interim\n" if "user password" in step.command else "")
+    machines.eventually("martlet user list")
+    machines.shell("echo replacement >admin.txt")
     *preparation, reset = guide("lost-password", "Reset the password")
     for step in preparation:
         machines.run_step(step)
-    rescue = "martlet user list --endpoints 127.0.0.1:2479 --cacert /etc/martlet/rescue/client-ca.pem"
+    rescue = (
+        "martlet user list --context '' --endpoints 127.0.0.1:2479 --cacert /etc/martlet/rescue/client-ca.pem"
+    )
     assert "certificate" in machines.shell(rescue, "n1", check=False).stderr
     members = machines.shell(f"{MEMBERS} --endpoints https://10.0.0.1:2379 --cacert certs/client-ca.pem")
     assert ":2479" not in members.stdout
     machines.run_step(reset, typed="replacement\n")
     machines.follow("lost-password", "Remove the listener")
-    machines.eventually("martlet audit list | grep SetUser | grep 'root.*127.0.0.1'")
+    machines.eventually("martlet audit list | grep SetUser | grep 'admin.*127.0.0.1'")
     fails(machines, "user list --password-file old.txt", 77, "authentication failed")
     assert ":2479" not in machines.shell("ss -ltn", "n1").stdout
+
+
+def back_up(machines):
+    store, *steps = guide("backup")
+    machines.run_step(store)
+    for node in NODES:
+        machines.follow("rolling-restart", example="n1", node=node)
+    for step in steps:
+        machines.run_step(step)
 
 
 def upgrade(machines):
@@ -178,13 +167,11 @@ def restore(machines):
     for node in NODES:
         assert machines.services[node].stop(signal.SIGKILL) == -signal.SIGKILL
         shutil.rmtree(machines.folder / node / "var/lib/martlet")
-    password = (machines.folder / "reader/root.txt").read_text()
+    machines.shell("cp old.txt admin.txt")  # The new cluster's admin has the initial password.
     for step in guide("restore", "Restore after a disaster"):
-        if "user create" in step.command:
-            wait_for_feature_level(machines)
         if "backup restore" in step.command:
-            grow(machines, files=False)
-        machines.run_step(step, typed=password if "--cacert" in step.command else "")
+            grow(machines)
+        machines.run_step(step)
     assert_first_data_is_there(machines)
     assert output(machines, f"consume orders {BOB}") == "one\n"
     members = machines.shell(f"{MEMBERS} --endpoints https://10.0.0.1:2379 --cacert certs/client-ca.pem")
@@ -204,17 +191,35 @@ def undo_security(machines):
 @pytest.mark.timeout(900)
 def test_the_guides_in_sequence(tmp_path):
     with Machines(tmp_path) as machines:
-        start(machines)
-        grow(machines)
-        secure(machines)
+        machines.bootstrap()
+        use_every_port(machines)
+        rotate_the_cas(machines)
         lose_the_founder(machines)
         add_a_tenant(machines)
         machines.start("n1")
         machines.eventually("martlet cluster health")
         lose_the_password(machines)
-        machines.follow("backup")
+        back_up(machines)
         upgrade(machines)
         restore(machines)
         undo_security(machines)
     steps = [step for page in PAGES for step in guide(page)] + guide("monitoring", "Scrape the nodes")
+    steps += guide("certificates", "Rotate a CA") + guide("bootstrap")[: -len(guide(*OPEN))]
     assert machines.followed == {(step.command, step.input) for step in steps}
+
+
+def test_an_open_cluster_takes_over_the_data_of_a_dev_node(tmp_path):
+    with Machines(tmp_path) as machines:
+        ports = "--etcd 10.0.0.1:2379 --kafka 10.0.0.1:9092 --http 10.0.0.1:8080 --allow-anonymous all"
+        machines.start("n1", f"start --dev --data-dir /var/lib/martlet {ports}")
+        machines.shell("martlet context create trial --endpoints 10.0.0.1:2379")
+        machines.eventually("martlet kv put origin dev")
+        machines.shell("martlet topic create trial; martlet produce trial one two")
+        assert output(machines, "consume trial --group early -n 1") == "one\n"
+        fails(machines, "cluster add 10.0.0.2:2380", 1, "--name n1 --cluster n1=HOST:PORT")
+        assert len(machines.shell(f"{MEMBERS} --endpoints 10.0.0.1:2379").stdout.splitlines()) == 1
+        machines.services["n1"].stop()
+        machines.follow(*OPEN)
+        machines.eventually(f"{MEMBERS} --endpoints 10.0.0.1:2379 | grep http://10.0.0.1:2380")
+        assert output(machines, "kv get origin --values-only") == "dev\n"
+        assert output(machines, "consume trial --group early") == "two\n"

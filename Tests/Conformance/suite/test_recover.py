@@ -328,12 +328,7 @@ def register_schema(machines, kind):
 @pytest.mark.timeout(900)
 def test_the_runbook_on_the_cluster_of_the_guides(tmp_path):
     with ServiceMachines(tmp_path) as machines:
-        machines.follow("bootstrap")
-        for node in NODES[1:]:
-            machines.follow("scale", "Add a node", "n2", node)
-            machines.eventually(f"martlet cluster status | grep -w {node}")
-        machines.follow("scale", "Wait for the rebalance")
-        machines.follow("secure")
+        machines.bootstrap()
         machines.services["n1"].stop()
         machines.eventually("martlet kv put color green")
         machines.shell("martlet produce orders -k alice third")

@@ -6,7 +6,7 @@ from harness import ROOT
 from harness.tables import tables
 
 # The node would connect to the address in the body.
-NOT_FUZZED = {"POST /nodes"}
+NOT_FUZZED = {"POST /nodes", "POST /join", "GET /join"}
 
 
 def numeric_names(value, document, name=None):

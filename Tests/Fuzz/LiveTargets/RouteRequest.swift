@@ -12,7 +12,7 @@ struct RouteRequest {
         acls apply audit backup cache cluster connections debug-bundle debug-profile diagnostics events
         export flag-sets groups health keyspaces mirrors moves nodes openapi prometheus query
         queues restores revocations services session slow-requests subjects tenants topics traffic
-        upgrade trash user-groups users
+        upgrade trash user-groups users join-tokens
         """,
         "/v3/": """
         auth cluster/member/list cluster/member/promote cluster/member/remove election kv lease

@@ -7,7 +7,7 @@ struct Cluster: AsyncParsableCommand {
         subcommands: [
             Status.self, Health.self, Add.self, Promote.self, Remove.self, Replace.self, Drain.self,
             Undrain.self, Rebalance.self, Moves.self, TransferLeader.self, ClusterUpgrade.self,
-            ClusterConfig.self, ClusterSecure.self, ClusterDeletion.self,
+            ClusterConfig.self, ClusterSecure.self, ClusterDeletion.self, JoinTokens.self,
         ]
     )
 }

@@ -61,7 +61,8 @@ public struct PeerTLSFiles: Sendable, Hashable {
     private static let unboundByIssuer = CLIError(
         failure: "--peer-verify-member-id contradicts --ca-dir",
         cause: "a node that holds the CA's key can issue a certificate for any member",
-        fix: "remove it, or give the node --peer-cert-file and --peer-key-file instead of the CA's key"
+        fix:
+            "remove it, or give the node --peer-cert-file and --peer-key-file instead of the CA's key"
     )
 
     static func incomplete(_ failure: String) -> CLIError {

@@ -25,7 +25,9 @@ struct HomeShardProbes: NodeProbes {
             front.probe(probe) { continuation.yield($0) }
         }
         for await reply in replies {
-            let asksReadiness = ["/readyz", "/health"].contains { request.path?.hasPrefix($0) == true }
+            let asksReadiness = ["/readyz", "/health"].contains {
+                request.path?.hasPrefix($0) == true
+            }
             guard asksReadiness, reply.status == 200, initialAdmin.isPending else {
                 return Response(reply)
             }

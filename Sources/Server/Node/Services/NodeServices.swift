@@ -59,7 +59,10 @@ final class NodeServices: Sendable {
             concurrency: configuration.adminAPI.concurrentQueries,
             memory: largeWork
         )
+        let joinHost = JoinHost(configuration)
         routes = [
+            JoinTokenRoutes(host: joinHost),
+            JoinRoutes(host: joinHost, authenticator: authenticator),
             flags, discovery.routes, certificates.routes, queries, schemas, MirrorRoutes(),
             CacheRoutes(cache, runtime: runtime), ProfileRoutes(nodeName: configuration.name),
         ]

@@ -21,7 +21,8 @@ public struct StoredAuthority: Sendable {
             throw CLIError(
                 failure: "there is no \(role.rawValue) CA in \(directory)",
                 cause: "\(path) does not exist or cannot be reached",
-                fix: "correct the directory, or create the CAs: martlet certs init --dir \(directory)"
+                fix:
+                    "correct the directory, or create the CAs: martlet certs init --dir \(directory)"
             )
         }
         let certificates = try PEMFile.certificates(at: path, option: "the CA certificate")

@@ -46,7 +46,8 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
     var report: CertificateReport {
         let last = contents.deciding.max { $0.notValidAfter < $1.notValidAfter }
         return CertificateReport(
-            file: paths.first ?? "",
+            file: (contents.freshPeriod == nil ? "" : "its certificate from ")
+                + (paths.first ?? ""),
             notBeforeMs: Int64(last?.notValidBefore ?? 0) * 1_000,
             notAfterMs: Int64(contents.expiry) * 1_000
         )
@@ -69,7 +70,7 @@ struct WatchedPEM<Contents: PEMContents>: Sendable {
         polled = stamps
         let hasChanged = stamps != read
         let isRetried = retryTime.map { $0 <= now } ?? false
-        let isDue = hasChanged || isRetried || contents.needsRenewal(at: now)
+        let isDue = hasChanged || isRetried || contents.freshPeriod?.contains(now) == false
         // A pipe was consumed at the start, and opening it again could block.
         guard isForced || isSettled && isDue, !stamps.contains(where: { $0?.kind == .other })
         else { return nil }
@@ -120,12 +121,14 @@ protocol PEMContents: Sendable, Equatable {
     /// The contents are usable while at least one of these is valid, and always if there are none.
     var deciding: [NIOSSLCertificate] { get }
 
-    /// Whether to load the contents again although their files have not changed.
-    func needsRenewal(at now: time_t) -> Bool
+    /// Set if the node has issued the contents.
+    ///
+    /// They are loaded again outside this period, and thus also if the clock is set back.
+    var freshPeriod: Range<time_t>? { get }
 }
 
 extension PEMContents {
-    func needsRenewal(at now: time_t) -> Bool { false }
+    var freshPeriod: Range<time_t>? { nil }
 
     var expiry: time_t { deciding.map(\.notValidAfter).max() ?? 0 }
 
@@ -146,13 +149,9 @@ extension PEMContents {
 struct TLSIdentity: PEMContents {
     let chain: [NIOSSLCertificate]
     let key: NIOSSLPrivateKey
-
-    /// Set if the node has issued it; it is replaced outside this period, so also if the clock is set back.
     var freshPeriod: Range<time_t>?
 
     var deciding: [NIOSSLCertificate] { Array(chain.prefix(1)) }
-
-    func needsRenewal(at now: time_t) -> Bool { freshPeriod?.contains(now) == false }
 }
 
 /// The certificates of a CA file.

@@ -2,7 +2,7 @@
 
 Commands run in bash as printed, on the reader's machine or where a comment such as `# on n1` or
 `# on every node` says. Each machine's files are in its own folder. `systemctl`, `apt`, `scp` and `sudo`
-are emulated.
+are emulated, and so is the service that `martlet init` and `martlet join` start.
 """
 
 import re
@@ -30,6 +30,7 @@ class Machines(ExitStack):
         self.services = {}
         self.followed = set()
         self.backup_id = None
+        self.token = None
         for name in ("reader", "bin", "backups", *(f"{node}/etc/martlet" for node in NODES)):
             (folder / name).mkdir(parents=True)
         self._connect()
@@ -44,6 +45,10 @@ class Machines(ExitStack):
                 f"ip link add {node} up master lan type veth peer name eth0 netns {self.hosts[node].pid}"
             )
             self.shell(f"ip address add 10.0.0.{node[1]}/24 dev eth0; ip link set eth0 up", node)
+
+    def bootstrap(self):
+        for heading in ("Start the first node", "Join the others", "Connect"):
+            self.follow("bootstrap", heading)
 
     def follow(self, page, heading=None, example=None, node=None, files=True):
         """Run a page of docs/operations, or a section, on `node` instead of the page's `example`."""
@@ -73,6 +78,8 @@ class Machines(ExitStack):
                 assert self.services[machine].stop() == 0
                 if action == "restart":
                     self.start(machine)
+            case ["martlet", "init" | "join", *_]:
+                self._set_up(machine, step.command)
             case ["apt", "install", _]:
                 pass  # The nodes already have the version under test.
             case _:
@@ -80,8 +87,18 @@ class Machines(ExitStack):
                 assert not step.output or step.matches(done.stdout), f"{step.command}:\n{done.stdout}"
                 if "backup create" in step.command:
                     self.backup_id = re.search(r"\d{8}-\d{6}-\w+", done.stdout)[0]
+                if "token create" in step.command:
+                    self.token = done.stdout.split()[-1]
                 return done
         return None
+
+    def _set_up(self, node, command):
+        options = f"--no-service --name {node} --config /etc/martlet/martlet.yaml --data-dir /var/lib/martlet"
+        self.shell(f"{command} {options}".replace("TOKEN", str(self.token)), node)
+        self.start(node)
+        self.eventually(f"curl -fs http://10.0.0.{node[1]}:8080/readyz")
+        if "init" in command:
+            self.token = self.shell("martlet cluster token create --uses 2", node).stdout.split()[-1]
 
     def _local(self, text, machine):
         text = re.sub(r"scp (.*) root@10\.0\.0\.(\S+):", rf"cp \1 {self.folder}/n\2", text)
@@ -94,7 +111,8 @@ class Machines(ExitStack):
         home = self.folder / machine
         env = {"PATH": f"{self.folder}/bin:{environment()['PATH']}", "MARTLET_CONTEXTS": f"{home}/contexts"}
         # A busy test machine needs more than the default timeout, which only commands that connect take.
-        connecting = r"\bmartlet (?!certs|context|backup list|backup verify|snapshot status)[a-z][^;|<]*"
+        offline = "init|join|certs|context|backup list|backup verify|snapshot status"
+        connecting = rf"\bmartlet (?!{offline})[a-z][^;|<]*"
         script = re.sub(connecting, r"\g<0> --timeout 30 ", self._local(command, machine))
         bash = ["timeout", "110", "bash", "-e", "-o", "pipefail", "-c", script]
         return run(*self.hosts[machine].command(*bash, cwd=home), env=env, **options)

@@ -1,6 +1,5 @@
 import Dispatch
-import MartletCLISupport
-import MartletHost
+package import MartletHost
 import Synchronization
 
 #if canImport(Glibc)
@@ -8,9 +7,9 @@ import Glibc
 #endif
 
 /// A program that this process has started, with the same environment and standard streams.
-final class ChildProcess: Sendable {
+package final class ChildProcess: Sendable {
     /// The signals whose meaning is up to a program, with Linux's real-time ones.
-    static let applicationSignals =
+    package static let applicationSignals =
         [SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGWINCH] + [Int32](34...64)
 
     private let pid: pid_t
@@ -20,7 +19,7 @@ final class ChildProcess: Sendable {
     private let hasExited = Mutex(false)
 
     /// Starts a program from `PATH`; with its own process group, signals reach its children too.
-    init(_ words: [ByteArgument], hasOwnGroup: Bool = false) throws(CLIError) {
+    package init(_ words: [ByteArgument], hasOwnGroup: Bool = false) throws(CLIError) {
         // If this process was started with SIGCHLD ignored, exit statuses would be discarded.
         signal(SIGCHLD, SIG_DFL)
         var attributes = posix_spawnattr_t()
@@ -56,12 +55,12 @@ final class ChildProcess: Sendable {
     }
 
     /// Sends a signal, unless the process has exited.
-    func send(_ number: Int32) {
+    package func send(_ number: Int32) {
         hasExited.withLock { if !$0 { kill(hasOwnGroup ? -pid : pid, number) } }
     }
 
     /// Returns the exit status, or 128 plus the fatal signal as a shell does; it must be called once.
-    func wait() async -> Int32 {
+    package func wait() async -> Int32 {
         await withCheckedContinuation { continuation in
             DispatchQueue.global().async { [self] in
                 var info = siginfo_t()

@@ -1,0 +1,90 @@
+internal import MartletController
+internal import MartletCryptography
+internal import MartletModel
+internal import MartletOperations
+
+/// What the cluster keeps of a join token, in an internal cluster setting.
+///
+/// The value is `SECRET_HASH EXPIRY_MS USES CLAIM_HASH…`.
+struct JoinTokenRecord: Sendable, Equatable {
+    /// Tokens share the limit on the number of cluster settings.
+    static let countMax = 16
+    static let usesMax = 32
+
+    /// A token is as good as the CAs' keys while it lasts.
+    static let lifetimeMillisecondsMax: Int64 = 7 * 86_400_000
+
+    let id: String
+    let expiresMs: Int64
+    private let secretHash: String
+    private let uses: Int
+
+    /// One for each machine that has used the token, by which it can repeat an interrupted join.
+    private var claims: [String] = []
+
+    init(_ token: JoinToken, expiresMs: Int64, uses: Int) {
+        (id, secretHash) = (token.id, JoinToken.hash(of: token.secret))
+        (self.expiresMs, self.uses) = (expiresMs, uses)
+    }
+
+    init?(_ setting: TopicSetting) {
+        guard setting.name.hasPrefix(InternalSetting.joinTokenPrefix) else { return nil }
+        let fields = setting.value.split(separator: " ").map(String.init)
+        guard fields.count >= 3, let expiresMs = Int64(fields[1]), let uses = Int(fields[2]) else {
+            return nil
+        }
+        id = String(setting.name.dropFirst(InternalSetting.joinTokenPrefix.count))
+        (secretHash, claims) = (fields[0], Array(fields.dropFirst(3)))
+        (self.expiresMs, self.uses) = (expiresMs, uses)
+    }
+
+    static func all(in image: MetadataImage) -> [JoinTokenRecord] {
+        image.clusterSettings.compactMap(JoinTokenRecord.init)
+    }
+
+    var setting: TopicSetting {
+        TopicSetting(
+            name: InternalSetting.joinTokenPrefix + id,
+            value: ([secretHash, "\(expiresMs)", "\(uses)"] + claims).joined(separator: " ")
+        )
+    }
+
+    var usesLeft: Int { uses - claims.count }
+
+    func matches(_ token: JoinToken) -> Bool {
+        id == token.id
+            && ByteSlice(secretHash).isSecretlyEqual(
+                to: ByteSlice(JoinToken.hash(of: token.secret))
+            )
+    }
+
+    /// The record after a use by the machine that knows `claim`; unchanged if it has used the token before.
+    func redeemed(by claim: String, at now: Int64) throws(APIError) -> JoinTokenRecord {
+        guard now < expiresMs else { throw APIError(.forbidden, "the token has expired") }
+        let hash = String(JoinToken.hash(of: claim).prefix(32))
+        if claims.contains(hash) { return self }
+        guard usesLeft > 0 else {
+            throw APIError(.forbidden, "the token is used up: other machines have joined with it")
+        }
+        var record = self
+        record.claims.append(hash)
+        return record
+    }
+}
+
+/// Stores and removes the records of join tokens.
+struct ChangeJoinTokens: AdminOperation {
+    let action: String
+    var stored: [JoinTokenRecord] = []
+    var removed: [JoinTokenRecord] = []
+
+    func plan(in context: OperationContext) throws -> Plan<Void> {
+        try context.requireClusterAdmin()
+        let change = ClusterConfigChange(
+            settings: stored.map(\.setting),
+            removed: removed.map(\.setting.name)
+        )
+        let ids = (stored.isEmpty ? removed : stored).map(\.id).joined(separator: ",")
+        return Plan(.clusterConfigured(change), "join token \(ids)") { _, _ in }
+    }
+}
