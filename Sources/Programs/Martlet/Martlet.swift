@@ -102,7 +102,7 @@ struct Martlet: AsyncParsableCommand {
               martlet topic create orders && martlet produce orders hello
               redis-cli set greeting hello
               martlet demo                 run three local nodes
-              sudo martlet init            start a secured cluster; others then run 'martlet join'
+              sudo martlet init            start a secured cluster, which other machines join
               martlet context --help       save a cluster's endpoints and credentials
 
             Shell completion: martlet --generate-completion-script bash|zsh|fish

@@ -162,7 +162,7 @@ def test_only_a_cluster_admin_creates_tokens(cluster):
     cluster.admin("user", "create", "bob", input="secret\n")
     (cluster.folder / "bob.txt").write_text("secret\n")
     login = ["--user", "bob", "--password-file", cluster.folder / "bob.txt"]
-    fails(cluster.admin("cluster", "token", "create", *login, check=False), 77, "only a cluster admin")
+    fails(cluster.admin("cluster", "token", "create", *login, check=False), 77, "denied")
 
 
 @pytest.mark.parametrize(("offset", "code", "text"), [(7200, 1, "clocks"), (0, 69, "certificate")])

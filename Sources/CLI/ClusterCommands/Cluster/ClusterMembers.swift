@@ -9,7 +9,7 @@ extension Cluster {
     struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add",
-            abstract: "Add a member without 'martlet join'. Then start its node with --join."
+            abstract: "Add a member without a join token. Then start its node with --join."
         )
 
         @Argument(help: "The new node's peer address: HOST:PORT or a URL.")

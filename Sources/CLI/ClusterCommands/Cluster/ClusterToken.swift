@@ -7,7 +7,7 @@ import MartletHost
 struct JoinTokens: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "token",
-        abstract: "Manage the tokens with which machines run 'martlet join'.",
+        abstract: "Manage the tokens with which machines join the cluster.",
         discussion: "Until it expires or is used up, a token gives full control of the cluster.",
         subcommands: [Create.self, List.self, Delete.self]
     )

@@ -75,7 +75,7 @@ struct Join: AsyncParsableCommand {
         let text = Address.authority(member[...])
         let bare = text.filter { $0 != "[" && $0 != "]" }
         guard CertificateAuthority.isValidHost(bare) else {
-            return try Address.parse(text, option: "martlet join")
+            return try Address.parse(text, option: "the node to join")
         }
         return Address(host: bare, port: SettingsFile.adminPort)
     }

@@ -119,7 +119,7 @@ struct NodeSetup {
         try .adminClient(authority: StoredAuthority(.client, in: authorities).bundle)
     }
 
-    var startCommand: String { "martlet start" + Hints.option("--config", directory.settingsPath) }
+    var startCommand: String { "martlet start --config \(directory.settingsPath)" }
 
     /// What both commands report as JSON or YAML.
     var fields: [OutputValue.Field] {

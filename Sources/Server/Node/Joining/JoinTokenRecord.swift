@@ -72,6 +72,23 @@ struct JoinTokenRecord: Sendable, Equatable {
     }
 }
 
+/// Returns the records of all join tokens, including expired ones.
+struct ListJoinTokens: AdminOperation {
+    var action: String { "ListJoinTokens" }
+
+    func plan(in context: OperationContext) throws -> Plan<[JoinTokenRecord]> {
+        try context.requireClusterAdmin()
+        // Anyone is an admin of an open cluster, but must not get the CAs' keys.
+        guard context.image.tenancy.requiresAuthentication else {
+            throw OperationError(
+                .failedPrecondition,
+                "join tokens need a cluster that requires logins: martlet cluster secure --admin NAME"
+            )
+        }
+        return Plan(JoinTokenRecord.all(in: context.image))
+    }
+}
+
 /// Stores and removes the records of join tokens.
 struct ChangeJoinTokens: AdminOperation {
     let action: String

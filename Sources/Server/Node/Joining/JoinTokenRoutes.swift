@@ -30,34 +30,23 @@ struct JoinTokenRoutes: APIRoutes {
     func add(to table: inout RouteTable) {
         table.addList("join-tokens", by: { $0.id }) { _, caller -> [JoinTokenView] in
             let now = Runtime.wallMilliseconds
-            return try await Self.records(for: caller).filter { now < $0.expiresMs }
+            return try await caller.client.perform(ListJoinTokens()).filter { now < $0.expiresMs }
                 .map(JoinTokenView.init)
         }
         table.add(.post, "join-tokens", takes: NewJoinToken.self, returns: JoinTokenView.self) {
-            let existing = try await Self.records(for: $1)
+            let existing = try await $1.client.perform(ListJoinTokens())
             let wanted = try await $0.body(NewJoinToken.self)
             return try .json(await create(wanted, besides: existing, for: $1), status: .created)
         }
         table.add(.delete, "join-tokens/{name}") { request, caller in
             let id = try request.path()
-            let found = try await Self.records(for: caller).filter { $0.id == id }
+            let found = try await caller.client.perform(ListJoinTokens()).filter { $0.id == id }
             guard !found.isEmpty else { throw APIError(.notFound, "there is no such join token") }
             try await caller.client.perform(
                 ChangeJoinTokens(action: "DeleteJoinToken", removed: found)
             )
             return .done
         }
-    }
-
-    private static func records(for caller: Caller) async throws -> [JoinTokenRecord] {
-        guard !caller.identity.isAnonymous, caller.permissions.isClusterAdmin else {
-            caller.audit("ManageJoinTokens", "cluster", .denied)
-            throw APIError(
-                .forbidden,
-                "only a cluster admin that has logged in may use join tokens"
-            )
-        }
-        return JoinTokenRecord.all(in: try await caller.node.currentMetadata())
     }
 
     private func create(
