@@ -35,16 +35,16 @@ struct NodeSetup {
             directory.text(of: path), directory.text(of: directory.unfinished)
         )
         if let existing, !SettingsFile.isPackaged(existing) {
-            let isOwn = SettingsFile.isWritten(by: author, existing)
-            let former = try? SettingsFile.configuration(existing, at: path)
-            let isUsed = try former.map { try Self.isUsed($0.dataDirectory) } ?? false
-            if let former, isUsed, !isOwn || unfinished == nil {
-                throw Self.used(former.dataDirectory)
+            guard SettingsFile.isWritten(by: author, existing) else {
+                if try Self.isUsed(options.dataDirectory) { throw Self.used(options.dataDirectory) }
+                throw Self.foreign(path, author)
             }
-            guard isOwn else { throw Self.foreign(path, author) }
+            let former = try SettingsFile.configuration(existing, at: path)
+            let isUsed = try Self.isUsed(former.dataDirectory)
+            if isUsed, unfinished == nil { throw Self.used(former.dataDirectory) }
             // Only what an unfinished run wrote, and no node has used, may change with the options.
             if isUsed || existing != unfinished {
-                (node, hasData) = (try SettingsFile.configuration(existing, at: path), isUsed)
+                (node, hasData) = (former, isUsed)
                 Output.note("keeping \(path), which takes precedence over this command's options")
                 return
             }
