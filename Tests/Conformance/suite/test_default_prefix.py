@@ -10,7 +10,7 @@ import redis
 from harness import MARTLET, wait_until
 from harness.admin import AdminAPI
 from harness.cache import UNAVAILABLE, cache_cli, client, settle, with_cache
-from harness.durable import api_of, cache_of, martlet, partitions, start_open
+from harness.durable import api_of, cache_of, martlet, partitions, start_durable, start_open
 
 ACCEPT = ("--accept", "durable-data")
 long = pytest.mark.long
@@ -182,6 +182,16 @@ def test_a_restore_follows_a_health_check(make_cluster, tmp_path, rule):
     assert (len(partitions(api_of(new))), api_of(new).items("trash")) == (len(partitions(api_of(old))), [])
 
 
+def test_traffic_has_one_row_for_a_prefix(make_cluster):
+    cluster = start_durable(make_cluster(1, start=False), "orders:", 3)
+    top = json.loads(martlet(cluster, "top", "--interval", "200ms", "-o", "json").stdout)
+    for traffic in (top, api_of(cluster).get("traffic")):
+        names = {row["name"] for row in traffic["keyspaces"]}
+        assert {name for name in names if "prefix" in name} - {"cache prefix ''"} == {
+            "cache prefix 'orders:'"
+        }
+
+
 @long
 def test_a_restore_hides_and_overwrites_no_keys_unasked(make_cluster):
     def refusal(*flags):
@@ -195,7 +205,8 @@ def test_a_restore_hides_and_overwrites_no_keys_unasked(make_cluster):
     eventually(cache.set, "orders:1", "old")
     restore = ("backup", "restore", back_up(cluster), "--cache-prefix", "orders:")
     cache.set("orders:1", "new")
-    assert "partition 0 of cache-prefix default/orders:" in refusal()
+    exists = refusal()
+    assert "partition 0 of cache-prefix default/orders:" in exists and "--as" not in exists
     api.delete("cache/prefix", prefix="orders:")
     assert "would hide keys" in refusal("--replace", "--yes")
     api.put("cache/prefix", {"mode": "durable", "partitions": 2}, prefix="orders:")

@@ -4,6 +4,7 @@ import MartletClientCore
 import MartletFormats
 import MartletHost
 import MartletMonitoring
+import MartletResources
 
 struct Top: AsyncParsableCommand {
     enum Rate: String, ExpressibleByArgument, CaseIterable { case bytes, requests }
@@ -50,7 +51,8 @@ struct Top: AsyncParsableCommand {
         try await admin.withClient { client, _ in
             let earlier = try await client.reports([.traffic])
             try await Task.sleep(for: pause)
-            let traffic = traffic(from: earlier, to: try await client.reports([.traffic]))
+            let later = try await client.reports([.traffic])
+            let traffic = await traffic(from: earlier, to: later, client)
             traffic.value.show(as: output.format) { traffic.lines.forEach { print($0) } }
         }
     }
@@ -64,9 +66,11 @@ struct Top: AsyncParsableCommand {
                 try await target.withClient(at: target.connection.located()) { client in
                     while true {
                         let later = try await client.reports([.traffic])
-                        try Screen.draw(
-                            earlier.map { traffic(from: $0, to: later).lines } ?? ["measuring"]
-                        )
+                        if let earlier {
+                            try Screen.draw(await traffic(from: earlier, to: later, client).lines)
+                        } else {
+                            try Screen.draw(["measuring"])
+                        }
                         (earlier, hasSampled) = (later, true)
                         try await Task.sleep(for: pause)
                     }
@@ -81,10 +85,18 @@ struct Top: AsyncParsableCommand {
         }
     }
 
-    private func traffic(from earlier: [MemberAnswer], to later: [MemberAnswer]) -> Traffic {
-        Traffic(from: earlier, to: later, order: sort == .bytes ? .bytes : .requests).limited(
-            to: limit
-        )
+    private func traffic(
+        from earlier: [MemberAnswer],
+        to later: [MemberAnswer],
+        _ client: EtcdClient
+    ) async -> Traffic {
+        let traffic = Traffic(from: earlier, to: later, order: sort == .bytes ? .bytes : .requests)
+            .limited(to: limit)
+        var names = PrefixNames()
+        if traffic.keyspaces.map(\.resource.name).contains(where: PrefixNames.isNeeded) {
+            await names.read(from: client)
+        }
+        return traffic.resolving(names)
     }
 
     /// A bare number is in seconds, as in top(1).

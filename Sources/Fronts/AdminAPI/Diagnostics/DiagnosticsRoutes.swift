@@ -32,7 +32,10 @@ enum DiagnosticsRoutes {
             let limit = try request.limit
             let span = try request.integer("history_ms", in: 0...APILimits.integerMax) ?? 0
             let traffic = try await caller.client.cluster().traffic(historyMs: span)
-            return traffic.limited(to: limit)
+                .limited(to: limit)
+            return traffic.resolving(
+                await caller.prefixNames(for: traffic.keyspaces.map(\.resource.name))
+            )
         }
         table.addRead("events", query: ["limit"]) { request, caller in
             let limit = try request.limit

@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 public import MartletClientCore
 internal import MartletFormats
+public import MartletResources
 
 /// The cluster's traffic between two collections, with the busiest resources first.
 ///
@@ -97,7 +98,7 @@ public struct Traffic: Codable, Sendable {
         nodes = later.contains { $0.report?.traffic?.process != nil } ? sums.nodes : nil
         tenants = order.sort(sums.tenants)
         partitions = order.sort(sums.partitions).filter { $0.rates != Rates() }
-        keyspaces = order.sort(sums.keyspaces)
+        keyspaces = order.sort(sums.keyspacesAndPrefixes)
     }
 
     /// Keeps only the busiest tenants, partitions and keyspaces.
@@ -106,6 +107,15 @@ public struct Traffic: Codable, Sendable {
         traffic.tenants = Array(tenants.prefix(count))
         traffic.partitions = Array(partitions.prefix(count))
         traffic.keyspaces = Array(keyspaces.prefix(count))
+        return traffic
+    }
+
+    /// Puts the durable prefixes that `names` knows in the place of their IDs.
+    public func resolving(_ names: PrefixNames) -> Traffic {
+        var traffic = self
+        for index in keyspaces.indices {
+            traffic.keyspaces[index].resource.name = names.resolving(keyspaces[index].resource.name)
+        }
         return traffic
     }
 }

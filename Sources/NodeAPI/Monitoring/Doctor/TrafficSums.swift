@@ -21,7 +21,17 @@ struct TrafficSums {
     private(set) var nodes: [Traffic.Entry<Traffic.Node>] = []
     private(set) var tenants: [String: Traffic.Entry<Traffic.Tenant>] = [:]
     private(set) var partitions: [PartitionKey: Traffic.Entry<Traffic.Partition>] = [:]
-    private(set) var keyspaces: [String: Traffic.Entry<Traffic.Keyspace>] = [:]
+    private var keyspaces: [String: Traffic.Entry<Traffic.Keyspace>] = [:]
+
+    /// The keyspaces by the names that users know: the partitions of a durable prefix are one entry.
+    var keyspacesAndPrefixes: [String: Traffic.Entry<Traffic.Keyspace>] {
+        Dictionary(keyspaces.values.map { ($0.resource.name, $0) }) { first, second in
+            var sum = first
+            sum.rates.add(second.rates)
+            sum.resource.sizeBytes &+= second.resource.sizeBytes
+            return sum
+        }
+    }
 
     /// Adds two samples of one run of a node, of which `new` must be the later one.
     mutating func add(from old: TrafficSample, to new: TrafficSample, node name: String) {
@@ -63,8 +73,10 @@ struct TrafficSums {
 
         let oldKeyspaces = Dictionary(old.keyspaces.map { ($0.name, $0.counters) }) { $1 }
         for sample in new.keyspaces {
-            let isPartition = DurablePartition(storedName: sample.name) != nil
-            let name = isPartition ? KeyspaceName.title(of: sample.name) : sample.name
+            let owner = TenantName.split(sample.name).map { " of tenant \($0.tenant)" } ?? ""
+            let name =
+                DurablePartition(storedName: sample.name)
+                .map { DurablePartition.title(ofPrefix: $0.prefixID) + owner } ?? sample.name
             var entry =
                 keyspaces[sample.name]
                 ?? Traffic.Entry(resource: Traffic.Keyspace(name: name))

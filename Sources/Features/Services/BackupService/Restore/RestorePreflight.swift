@@ -174,12 +174,11 @@ struct RestorePreflight {
             remove(all)
             plan.notes += existing.map { "\($0) exists, and was kept" }
         } else if !existing.isEmpty {
+            let rename = request.cachePrefix == nil ? "choose another name with --as, " : ""
             throw CLIError(
                 failure: "nothing was restored, because some of the resources exist",
                 cause: existing.abridged(),
-                fix:
-                    "overwrite them with --replace, choose another name with --as, or keep them with "
-                    + "--skip-existing"
+                fix: "overwrite them with --replace, \(rename)or keep them with --skip-existing"
             )
         }
     }
