@@ -41,7 +41,7 @@ public struct Setting: Sendable, Hashable {
         peerAdvertised, peerAddresses, rack, region,
         holdFeatureLevel, forceNewCluster, recreateLostPartitions,
         etcd, etcdAdvertised, kafka, kafkaAdvertised, http, resp, dns, xds, listener,
-        allowAnonymous,
+        allowAnonymous, allowPlaintext,
         adminAPI, adminHosts, adminQueries, xdsCertificateLifetime,
         authorityDirectory, certificateHost, certificateLifetime, initialAdminPasswordFile,
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,

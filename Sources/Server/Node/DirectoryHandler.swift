@@ -90,19 +90,25 @@ extension NodeConfiguration {
         (directory.name, directory.version) = (name, Version.number)
         directory.commit = Version.commit
         directory.instance = UUID().uuidString
-        directory.listeners = listeners.filter { $0.service != .dns && $0.service != .xds }.map {
+        directory.listeners = listeners.filter { $0.service != .dns && $0.service != .xds }
+            .flatMap(directoryEntries)
+        return directory
+    }
+
+    /// A port that serves both TLS and plain text is listed twice, so that clients of either find it.
+    private func directoryEntries(of listener: ListenerConfiguration) -> [NodeDirectory.Listener] {
+        let addresses = advertised(by: listener)
+        return variants(of: listener).map {
             var entry = NodeDirectory.Listener()
             (entry.service, entry.name, entry.port) = (
                 $0.service.rawValue, $0.name, $0.address.port
             )
-            let addresses = advertised(by: $0)
             entry.advertised = (addresses.isEmpty ? [$0.address] : addresses).map(\.description)
             entry.tls = $0.tls != nil
             entry.requiresCertificate = $0.tls?.clientAuthority != nil
             entry.requiresPassword = $0.requiresPassword
             return entry
         }
-        return directory
     }
 
     /// The addresses that clients are given instead of the listener's own.

@@ -15,9 +15,10 @@ internal import MartletSystemEnvironment
 internal import NIOCore
 internal import NIOPosix
 internal import NIOSSL
+internal import Synchronization
 
 /// Opens the ports that clients connect to, and sets up each accepted connection.
-struct Listeners: Sendable {
+final class Listeners: Sendable {
     private let shards: [ShardLoop]
     private let http: HTTPFront
     private let placements: [ListenerConfiguration.Service: ConnectionPlacement]
@@ -26,7 +27,11 @@ struct Listeners: Sendable {
     private let xds: XDSServer?
     private let directory: NodeDirectory
     private let policies: ListenerPolicy
+    private let plaintext: PlaintextFallback?
     private let receiveBuffer: ReceiveBuffer
+
+    /// Set once the node stops listening, after which its fronts take no new connection.
+    private let isClosed = Atomic(false)
 
     init(
         shards: [ShardLoop],
@@ -36,11 +41,13 @@ struct Listeners: Sendable {
         xds: XDSServer?,
         directory: NodeDirectory,
         policies: ListenerPolicy,
+        plaintext: PlaintextFallback?,
         receiveBuffers: SharedBudget
     ) {
         receiveBuffer = ReceiveBuffer(chargedTo: receiveBuffers)
         self.directory = directory
         self.policies = policies
+        self.plaintext = plaintext
         self.services = services
         self.xds = xds
         self.gates = gates
@@ -73,6 +80,9 @@ struct Listeners: Sendable {
                 throw error
             }
         }
+        channels.first?.closeFuture.whenComplete { _ in
+            self.isClosed.store(true, ordering: .releasing)
+        }
         return channels
     }
 
@@ -90,7 +100,7 @@ struct Listeners: Sendable {
     ) async throws(CLIError) -> [any Channel] {
         let home = shards[ShardID.home.number]
         let bootstrap = ServerBootstrap.connections(on: home.loop, receiveBuffer: receiveBuffer) {
-            try place($0, on: listener, tls: tls)
+            try self.place($0, on: listener, tls: tls)
         }
         let address = MartletHost.Address(host: listener.host, port: listener.address.port)
         do {
@@ -137,7 +147,7 @@ struct Listeners: Sendable {
             let moved = channel.move(
                 to: shard.loop,
                 receiveBuffer: receiveBuffer,
-                { try accept($0, on: listener, tls: tls, shard: shard.runtime) }
+                { try self.accept($0, on: listener, tls: tls, shard: shard.runtime) }
             )
         {
             moved.flatMap(\.closeFuture).whenComplete { _ in placement.release(shard.id) }
@@ -186,6 +196,7 @@ struct Listeners: Sendable {
     ) throws {
         let current = directory.listeners.first {
             $0.service == listener.service.rawValue && $0.name == listener.name
+                && $0.tls == (listener.tls != nil)
         }
         guard let current else { return }
         let handler = DirectoryHandler(crossSite) { [directory] in
@@ -225,9 +236,28 @@ struct Listeners: Sendable {
         tls: ServerTLS?,
         shard: ShardRuntime
     ) throws {
+        let service = listener.service.rawValue
+        let gate = gates.gate(for: listener.service)
+        try gate.admit(channel, on: service, of: shard)
+        guard let tls, let plaintext else {
+            return try serve(channel, on: listener, tls: tls, through: gate, shard: shard)
+        }
+        try plaintext.detect(on: channel, service: service) { [self] usesTLS in
+            guard !isClosed.load(ordering: .acquiring) else { throw ChannelError.alreadyClosed }
+            let variant = usesTLS ? listener : listener.withoutTLS
+            try serve(channel, on: variant, tls: usesTLS ? tls : nil, through: gate, shard: shard)
+        }
+    }
+
+    /// Adds the handlers of an admitted connection.
+    private func serve(
+        _ channel: any Channel,
+        on listener: ListenerConfiguration,
+        tls: ServerTLS?,
+        through gate: ConnectionGate,
+        shard: ShardRuntime
+    ) throws {
         let service = listener.service
-        let gate = gates.gate(for: service)
-        try gate.admit(channel, on: service.rawValue, of: shard)
         let pipeline = channel.pipeline.syncOperations
         let pacer = shards[shard.shard.id.number].pacer(among: shards)
         let input = PacedInputHandler(pacer, isMultiplexed: service == .etcd || service == .xds)
@@ -250,7 +280,8 @@ struct Listeners: Sendable {
             let handler = EtcdPortHandler(shard.front(EtcdFront.self)) {
                 identifying?.peerCommonName
             }
-            if tls == nil { allowMoves(of: handler, on: channel, through: gate) }
+            // A move closes the channel by which the fallback counts the connection.
+            if tls == nil, plaintext == nil { allowMoves(of: handler, on: channel, through: gate) }
             try pipeline.addHandler(handler)
         case .kafka:
             let kafka = KafkaListener(

@@ -134,6 +134,7 @@ public final class Node: Sendable {
                 xds: host.xds,
                 directory: configuration.makeDirectory(),
                 policies: host.policies,
+                plaintext: startup.certificates.plaintext,
                 receiveBuffers: configuration.receiveBufferBudget
             )
             .open(startup.certificates.listeners)

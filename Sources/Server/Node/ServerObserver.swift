@@ -117,6 +117,7 @@ final class ServerObserver: ShardObserver {
         }
         housekeeping.memory.writeMetrics(of: shard, into: &page)
         housekeeping.certificates.writeMetrics(into: &page)
+        housekeeping.certificates.plaintext?.writeMetrics(into: &page)
         page.writeProcess()
         // The etcd front has written its own connections to this metric, and merging adds to them.
         var http = Exposition()

@@ -2,8 +2,10 @@ import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
 import MartletEtcdWire
+import MartletFormats
 import MartletHost
 import MartletModel
+import MartletMonitoring
 import MartletResources
 
 struct ClusterSecure: AsyncParsableCommand {
@@ -109,8 +111,12 @@ struct ClusterSecure: AsyncParsableCommand {
     private func showStatus(_ client: EtcdClient, _ target: EtcdTarget) async throws {
         let state = try await client.securityStatus()
         let open = state.requiresAuthentication ? [] : try await openKeyspaces(client, target)
-        let field = OutputValue.Field(name: "open_keyspaces", value: .texts(open))
-        state.value.appending([field]).show(as: output.format) {
+        let plaintext = await plaintextFindings(client)
+        let fields = [
+            OutputValue.Field(name: "open_keyspaces", value: .texts(open)),
+            OutputValue.Field(name: "plaintext", value: .texts(plaintext)),
+        ]
+        state.value.appending(fields).show(as: output.format) {
             var rows = [
                 ["authentication:", state.requiresAuthentication ? "required" : "optional"],
                 ["admins:", state.adminsText],
@@ -120,7 +126,23 @@ struct ClusterSecure: AsyncParsableCommand {
                 rows.append(["open keyspaces:", NameList.text(open)])
                 rows.append(["open Kafka listeners:", "those without --kafka-auth"])
             }
+            rows += plaintext.enumerated().map { [$0 == 0 ? "plain text:" : "", $1] }
             Table.show(rows)
+        }
+    }
+
+    /// Returns a line for each member that allows plain text on its TLS ports, or has not said.
+    private func plaintextFindings(_ client: EtcdClient) async -> [String] {
+        do throws(ClientError) {
+            return try await client.reports([.conditions]).flatMap { member -> [String] in
+                guard let conditions = member.report?.conditions else {
+                    return ["\(member.name) has not reported"]
+                }
+                return conditions.filter { $0.check == Check.openAccess.rawValue }
+                    .map { "\(member.name) \($0.finding)" }
+            }
+        } catch {
+            return ["unknown: \(error)"]
         }
     }
 

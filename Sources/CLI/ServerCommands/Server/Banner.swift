@@ -45,7 +45,7 @@ struct Banner: CustomStringConvertible {
                 $0 == peer ? nil : "advertised as \($0)"
             }
             let tls = node.peerTLS?.authority == nil ? "TLS, unverified" : "mutual TLS"
-            let security = node.peerTLS == nil ? "plain text" : tls
+            let security = node.peerTLS == nil ? "plain text" : tls + fallback
             rows.append(["Peers", "\(peer)", security, advertised ?? ""])
         }
         let widths = (0..<4).map { column in rows.map { $0[column].count }.max() ?? 0 }
@@ -58,6 +58,8 @@ struct Banner: CustomStringConvertible {
             return line
         }
     }
+
+    private var fallback: String { node.allowsPlaintext ? " or plain text" : "" }
 
     private func title(of listener: ListenerConfiguration) -> String {
         let service =
@@ -74,7 +76,7 @@ struct Banner: CustomStringConvertible {
     }
 
     private func security(of listener: ListenerConfiguration) -> String {
-        var parts = [listener.tls == nil ? "plain text" : "TLS"]
+        var parts = [listener.tls == nil ? "plain text" : "TLS" + fallback]
         if listener.tls?.clientAuthority != nil { parts.append("client certificate") }
         if listener.requiresPassword {
             parts.append(listener.service == .kafka ? "SASL password" : "password")

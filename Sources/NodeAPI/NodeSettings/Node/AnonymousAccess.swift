@@ -97,17 +97,19 @@ public struct AnonymousAccess: Sendable, Equatable {
     /// Fails if any host could act as a node; a login cannot guard the peer port, and no cluster works without it.
     public func checkPeerPort(of node: NodeConfiguration) throws(CLIError) {
         guard let address = refusedPeerPort(of: node) else { return }
+        let secure =
+            node.peerTLS?.authority == nil
+            ? "add --peer-cert-file, --peer-key-file and --peer-ca-file (see 'martlet certs --help')"
+            : "remove \(Setting.allowPlaintext.flag)"
         throw CLIError(
             failure: "the peer port \(address) would serve other hosts without authentication",
             cause: "anyone who can reach it could act as a node, and so read and change all data",
-            fix:
-                "add --peer-cert-file, --peer-key-file and --peer-ca-file (see 'martlet certs --help'), "
-                + "or on a trusted network --allow-anonymous peer"
+            fix: "\(secure), or on a trusted network --allow-anonymous peer"
         )
     }
 
     private func refusedPeerPort(of node: NodeConfiguration) -> Address? {
-        guard node.peerTLS?.authority == nil, !hasEtcdPeers, !allows(Self.peer) else { return nil }
+        guard !node.authenticatesPeers, !hasEtcdPeers, !allows(Self.peer) else { return nil }
         return node.peer.flatMap { $0.isLoopback ? nil : $0 }
     }
 }

@@ -18,6 +18,9 @@ public struct NodeConfiguration: Sendable {
     public var clientCertificateRules = CertificateRules()
     public var tokens = TokenSettings()
     public var anonymousAccess = AnonymousAccess()
+
+    /// Whether the ports with TLS also serve plain text, and peers are dialled so if TLS fails.
+    public var allowsPlaintext = false
     public var servesGateway = true
     public var adminAPI = AdminAPISettings()
     public var dns = DNSSettings()

@@ -38,6 +38,7 @@ extension Settings {
         node.recreatesLostPartitions = try self[.recreateLostPartitions]?.boolean() ?? false
         node.tlsRestrictions = try TLSRestrictions(self)
         node.anonymousAccess = try AnonymousAccess(self)
+        try node.readAllowPlaintext(from: self)
         node.adminAPI = try AdminAPISettings(self)
         node.authority = try AuthoritySettings(self)
         node.initialAdminPasswordFile = try self[.initialAdminPasswordFile].map(path)

@@ -154,13 +154,17 @@ final class InboundConnectionState: Sendable {
             throw TooManyConnections()
         }
         let pipeline = channel.pipeline.syncOperations
-        let session = tls.map { $0.acceptingHandler() }
-        let receiver = PeerReceiver(self, tls: session, lane: lane)
+        let receiver = PeerReceiver(self, lane: lane)
         if lane == nil, loops.count > 1 {
             try pipeline.addHandler(LaneDetector(self, before: receiver))
         }
-        if let session { try pipeline.addHandler(session) }
+        if let tls, let plaintext = tls.plaintext {
+            try plaintext.detect(on: channel, service: "peer") { usesTLS in
+                if usesTLS { try receiver.secure(channel, with: tls) }
+            }
+        }
         try pipeline.addHandler(receiver)
+        if let tls, tls.plaintext == nil { try receiver.secure(channel, with: tls) }
     }
 
     /// Remembers the connection until it is closed; false if there are too many.

@@ -32,7 +32,21 @@ public enum MemberQuery {
         case failed(String)
     }
 
+    /// Asks again in plain text if TLS fails and `tls` allows that.
     public static func ask(
+        host: String,
+        port: Int,
+        tls: PeerTLS?,
+        on loop: any EventLoop
+    ) async -> Result<Answer, Failure> {
+        let result = await attempt(host: host, port: port, tls: tls, on: loop)
+        guard case .failure(.failed) = result, tls?.plaintext != nil else { return result }
+        let plain = await attempt(host: host, port: port, tls: nil, on: loop)
+        if case .failure(.failed) = plain { return result }
+        return plain
+    }
+
+    private static func attempt(
         host: String,
         port: Int,
         tls: PeerTLS?,

@@ -157,7 +157,7 @@ final class FirstBytes: ChannelInboundHandler, RemovableChannelHandler {
 }
 
 extension ChannelHandlerContext {
-    fileprivate func leavePipeline() {
+    func leavePipeline() {
         if channel.isActive { pipeline.syncOperations.removeHandler(context: self, promise: nil) }
     }
 }

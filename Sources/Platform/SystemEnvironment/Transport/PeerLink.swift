@@ -32,6 +32,9 @@ final class PeerLink: Sendable {
         /// The connection of which that is not known yet.
         var dialled: (any Channel)?
 
+        /// Why the attempt with TLS failed, while the one in plain text that follows it lasts.
+        var tlsFailure: String?
+
         var pause: TimeAmount
         var isStopped = false
         var isFlushing = false
@@ -71,6 +74,9 @@ final class PeerLink: Sendable {
 
     var versions: ClosedRange<UInt16> { office.versions }
 
+    /// The TLS of the current attempt or connection.
+    private var tls: PeerTLS? { state.value.tlsFailure == nil ? settings.tls : nil }
+
     func start() { loop.execute { self.dial() } }
 
     func stop() -> EventLoopFuture<Void> {
@@ -104,6 +110,8 @@ final class PeerLink: Sendable {
 
     /// A lane queues frames during its first handshake, because a later change of lanes would reorder them.
     private func openLanes(_ offer: LaneOffer, at host: String) {
+        var settings = settings
+        settings.tls = tls
         let links = stride(from: 1, to: min(Int(offer.count), office.laneCount), by: 1).map {
             let preface = LanePreface(lane: UInt8($0), token: offer.token)
             return PeerLink(to: peer, from: settings, office: office, lane: (preface, host)) { _ in
@@ -135,6 +143,7 @@ final class PeerLink: Sendable {
         lookup.addresses.flatMap { _ in self.connect(lookup) }
             .whenFailure { error in
                 self.queue.withLock { $0.close() }
+                self.state.value.tlsFailure = nil
                 self.complain("cannot be reached: \(NetworkErrorText.sentence(of: error))")
                 self.reportIfRefused(error)
                 self.redial()
@@ -172,9 +181,7 @@ final class PeerLink: Sendable {
         if let lane {
             try channel.pipeline.syncOperations.addHandler(FirstBytes(sent: lane.preface.encoded))
         }
-        let session = try settings.tls.map {
-            try $0.diallingHandler(hostname: peer.hostname)
-        }
+        let session = try tls?.diallingHandler(hostname: peer.hostname)
         if let session { try channel.pipeline.syncOperations.addHandler(session) }
         let hello = PeerHello(
             versions: versions,
@@ -223,6 +230,9 @@ extension PeerLink {
         if lane == nil, let offer, let host = channel.remoteAddress?.ipAddress {
             openLanes(offer, at: host)
         }
+        if let reason = state.value.tlsFailure {
+            complain("using plain text, because TLS failed: \(reason)")
+        }
         state.value.channel = channel
         state.value.pause = settings.timings.redialMin
         lastFailure.withLock { $0 = nil }
@@ -248,6 +258,7 @@ extension PeerLink {
 
     func closed(_ reason: String) {
         let wasOpen = state.value.channel != nil
+        let tlsFailure = state.value.tlsFailure.take()
         state.value.channel = nil
         state.value.dialled = nil
         queue.withLock { $0.close() }
@@ -256,6 +267,11 @@ extension PeerLink {
             tell(.disconnected(from: peer.node, reason))
             // A failover waits for the outcome. Only a peer that keeps closing connections needs a pause.
             if .now() - state.value.openedAt > settings.timings.redialMax { return dial() }
+        } else if let tlsFailure {
+            complain("\(tlsFailure); in plain text: \(reason)")
+        } else if lane == nil, settings.tls?.plaintext != nil {
+            state.value.tlsFailure = reason
+            return dial()
         } else {
             complain(reason)
         }

@@ -25,7 +25,9 @@ final class PeerReceiver: ChannelInboundHandler {
     }
 
     private let office: InboundConnectionState
-    private let tls: NIOSSLServerHandler?
+
+    /// Nil on a plain-text connection.
+    private var tls: NIOSSLServerHandler?
     private var state = State.awaitingHello
     private var assembler = FrameAssembler()
     private var lastHeard = NIODeadline.now()
@@ -38,11 +40,17 @@ final class PeerReceiver: ChannelInboundHandler {
     private let lane: Lane?
     private var offered: AcceptedLanes?
 
-    init(_ office: InboundConnectionState, tls: NIOSSLServerHandler? = nil, lane: Lane? = nil) {
+    init(_ office: InboundConnectionState, lane: Lane? = nil) {
         self.office = office
-        self.tls = tls
         self.lane = lane
         screen = lane == nil ? PeerScreen() : nil
+    }
+
+    /// Puts TLS before this handler, which must be in the channel's pipeline and have had no input.
+    func secure(_ channel: any Channel, with peerTLS: PeerTLS) throws {
+        let session = peerTLS.acceptingHandler()
+        try channel.pipeline.syncOperations.addHandler(session, position: .before(self))
+        tls = session
     }
 
     /// Keeps the end of the connection from being reported.

@@ -16,6 +16,9 @@ public final class PeerTLS: Sendable {
     let verifiesHost: Bool
     public let filter: CertificateFilter?
 
+    /// Set while peers may connect in plain text, and are dialled so if TLS fails.
+    let plaintext: PlaintextFallback?
+
     private struct Contexts: Sendable {
         let client: NIOSSLContext
         let server: NIOSSLContext
@@ -38,8 +41,10 @@ public final class PeerTLS: Sendable {
         dialling: TLSConfiguration? = nil,
         verifiesMemberID: Bool = false,
         verifiesHost: Bool = true,
-        filter: CertificateFilter? = nil
+        filter: CertificateFilter? = nil,
+        plaintext: PlaintextFallback? = nil
     ) throws {
+        self.plaintext = plaintext
         self.verifiesHost = verifiesHost
         self.filter = filter
         self.verifiesMemberID = verifiesMemberID

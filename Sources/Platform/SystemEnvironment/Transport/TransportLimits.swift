@@ -56,6 +56,11 @@ public enum TransportLimits {
     /// How long dialling and the hellos may take.
     static let helloMillisecondsMax: Int64 = 5_000
 
+    /// How long a connection to a port that allows plain text may be silent before it counts as such.
+    ///
+    /// A TLS client sends its hello at once, whereas a pool's plain connection may stay idle.
+    static let firstByteSecondsMax: Int64 = 10
+
     /// How often a ping asks whether the other side is still there.
     static let pingMilliseconds: Int64 = 1_000
 

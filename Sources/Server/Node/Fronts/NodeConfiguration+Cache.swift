@@ -26,7 +26,7 @@ extension NodeConfiguration {
     func cacheNode(shardCount: Int, longRounds: WorkerPool? = nil) -> CacheNode {
         var settings = CacheNode.Settings()
         settings.holdsPartitions = !listeners(of: .resp).isEmpty
-        settings.listeners = listeners(of: .resp).map(cacheListener)
+        settings.listeners = listeners(of: .resp).flatMap(variants).map(cacheListener)
         settings.shardCount = shardCount
         settings.memoryBytes = cache.memoryBytes
         settings.nodeBytes = memory.limit.bytes

@@ -55,7 +55,7 @@ extension NodeConfiguration {
     }
 
     private var listenerReports: [ListenerReport] {
-        var reports = listeners.map {
+        var reports = listeners.map(weakestVariant).map {
             var report = ListenerReport(
                 service: $0.service.rawValue,
                 address: "\($0.address)",
@@ -73,8 +73,8 @@ extension NodeConfiguration {
                 service: "peer",
                 address: "\(peer)",
                 loopback: peer.isLoopback,
-                tls: peerTLS != nil,
-                authenticates: peerTLS?.authority != nil
+                tls: peerTLS != nil && !allowsPlaintext,
+                authenticates: authenticatesPeers
             )
         )
         return reports

@@ -8,6 +8,7 @@ internal import MartletNodeSettings
 internal import MartletOperations
 internal import MartletResources
 internal import MartletServices
+internal import MartletSystemEnvironment
 
 /// Polls a node's backups, cache flushes, durable prefixes, reloads and audit log for their conditions.
 struct JobWatch: Sendable {
@@ -39,7 +40,9 @@ struct JobWatch: Sendable {
     func run(reportingTo board: ConditionBoard) async {
         var partitions = PartitionWatch()
         var (lostWrites, droppedEvents) = (UInt64(0), UInt64(0))
+        board.set(.plaintext, to: [certificates.plaintext?.condition])
         while (try? await Task.sleep(for: Self.interval)) != nil {
+            board.set(.plaintext, to: [certificates.plaintext?.condition])
             board.set(.backups, to: [backups.condition])
             await reportReloads(to: board)
             board.set(.flushes, to: await flushConditions())

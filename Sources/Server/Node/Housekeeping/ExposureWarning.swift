@@ -26,20 +26,24 @@ struct ExposureWarning {
     /// Returns nil if there is nothing to warn about, as for a single node on loopback.
     func record(isAuthenticationRequired: Bool) -> LogRecord? {
         if node.peer == nil, node.listeners.allSatisfy(\.address.isLoopback) { return nil }
-        let openPeerPort = node.peerTLS?.authority == nil ? node.peer : nil
+        let openPeerPort = node.authenticatesPeers ? nil : node.peer
         guard !isAuthenticationRequired else {
             guard let openPeerPort, !openPeerPort.isLoopback else { return nil }
-            let (lack, fix) =
-                node.peerTLS == nil
-                ? ("TLS", "enable peer TLS")
-                : ("CA", "replace --peer-auto-tls with peer certificates")
+            let (flaw, fix) =
+                if node.peerTLS == nil {
+                    ("has no TLS", "enable peer TLS")
+                } else if node.allowsPlaintext {
+                    ("allows plain text", "restart without --allow-plaintext")
+                } else {
+                    ("has no CA", "replace --peer-auto-tls with peer certificates")
+                }
             return LogRecord(
                 .warn,
-                "the peer port has no \(lack), so anyone who can reach it bypasses authentication",
+                "the peer port \(flaw), so anyone who can reach it bypasses authentication",
                 [.text("open", "peer \(openPeerPort)"), .text("fix", fix)]
             )
         }
-        var open = node.listeners.compactMap(exposure)
+        var open = node.listeners.map(node.weakestVariant).compactMap(exposure)
         if let openPeerPort { open.append("peer \(openPeerPort): anyone can act as a node") }
         if open.isEmpty { open = ["authenticated clients may do whatever no ACL covers"] }
         var fix = "martlet cluster secure --admin NAME; see docs/operations/secure.md"

@@ -22,6 +22,9 @@ final class CertificateStore: Sendable {
     /// Nil if nodes connect in plain text.
     let peer: PeerTLS?
 
+    /// Nil if the ports with TLS serve nothing else.
+    let plaintext: PlaintextFallback?
+
     private let configuration: NodeConfiguration
     private let files: Mutex<TLSFiles>
     private let currentListeners: Mutex<[Listener]>
@@ -49,6 +52,7 @@ final class CertificateStore: Sendable {
         let isEmpty = files.isEmpty
         self.configuration = configuration
         expiries = Mutex(files.expiries(of: listeners, peer: configuration.peerTLS))
+        plaintext = files.plaintext
         self.files = Mutex(files)
         currentListeners = Mutex(listeners)
         self.log = log
@@ -155,6 +159,7 @@ private struct TLSFiles: Sendable {
     private let issuer: NodeIssuer?
     private let restrictions: TLSRestrictions
     private let usesEtcdFlags: Bool
+    let plaintext: PlaintextFallback?
 
     /// Why the TLS library did not accept files that could be read.
     var updateFailure: CLIError?
@@ -164,6 +169,7 @@ private struct TLSFiles: Sendable {
         restrictions = configuration.tlsRestrictions
         clientRules = configuration.clientCertificateRules
         usesEtcdFlags = configuration.etcdBootstrap != nil
+        plaintext = PlaintextFallback(configuration)
     }
 
     var isEmpty: Bool { identities.isEmpty }
@@ -213,7 +219,8 @@ private struct TLSFiles: Sendable {
             dialling: dialling,
             verifiesMemberID: paths.verifiesMemberID,
             verifiesHost: paths.verifiesHost,
-            filter: makeFilter(paths.rules, paths.authority, "--peer-crl-file")
+            filter: makeFilter(paths.rules, paths.authority, "--peer-crl-file"),
+            plaintext: plaintext
         )
     }
 

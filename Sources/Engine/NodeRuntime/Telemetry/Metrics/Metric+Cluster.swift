@@ -5,7 +5,8 @@ extension Metric {
             groupsOffline, groupsUnderReplicated, members, movesStarted, movesInProgress,
             deletionPaused, shedding,
             shedRequests, diskSize, diskAvailable, certificateExpiry, namesMax, namesOmitted,
-            namesHidden, healthStatus, connectionsRejected,
+            namesHidden, healthStatus, connectionsRejected, plaintextConnections,
+            plaintextConnectionsAccepted,
         ]
     }
 
@@ -20,6 +21,18 @@ extension Metric {
         .counter,
         labels: ["limit"],
         "Client connections that were rejected or closed at a limit: files, port, address, share or quota."
+    )
+    public static let plaintextConnections = Metric(
+        "martlet_plaintext_connections",
+        .gauge,
+        labels: ["service"],
+        "Open plain-text connections to the TLS ports of a node with --allow-plaintext."
+    )
+    public static let plaintextConnectionsAccepted = Metric(
+        "martlet_plaintext_connections_accepted_total",
+        .counter,
+        labels: ["service"],
+        "Plain-text connections that the TLS ports of a node with --allow-plaintext have accepted."
     )
     public static let groupsOffline = Metric(
         "martlet_groups_offline",

@@ -9,7 +9,7 @@ public final class ConditionBoard: Sendable {
     public enum Source: Hashable, Sendable {
         case backups, tiering, tieredDamage, damage, shedding, addresses, durablePrefixes
         case flushes, lostWrites, auditLog, droppedEvents, wrappingKey, vaultToken, tlsFiles,
-            oidcKeys
+            oidcKeys, plaintext
         case snapshot(GroupID)
     }
 

@@ -107,11 +107,11 @@ extension Checks {
         _ host: HostReport,
         fix: String
     ) -> Verdict? {
-        let useTLS = "enable TLS; see docs/operations/secure.md"
+        let useTLS = "require TLS; see docs/operations/secure.md"
         switch listener.service {
         case "peer":
             guard !listener.tls else { return nil }
-            return Verdict(.critical, "has no TLS, so anyone can act as a node", fix: useTLS)
+            return Verdict(.critical, "takes plain text, so anyone can act as a node", fix: useTLS)
         case "etcd", "kafka", "resp", "xds":
             let hasLogin =
                 host.requiresAuthentication || listener.authenticates
