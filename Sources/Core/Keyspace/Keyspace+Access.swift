@@ -63,6 +63,28 @@ extension Keyspace {
         }
     }
 
+    /// Applies the rules for a user's transaction to a permit that comes from elsewhere.
+    public func authorize(_ request: TxnRequest, with permit: Permit) throws(KeyspaceError) {
+        var rights = RequestRights(permit, leaseTable)
+        try Self.check { () throws(AccessRefusal) in try rights.check(request) }
+    }
+
+    /// Requires such a permit to cover every key of the lease.
+    public func authorize(
+        _ lease: LeaseID,
+        with permit: Permit,
+        isWrite: Bool
+    ) throws(KeyspaceError) {
+        let keys = leaseTable.nextKey(of: lease)
+        try Self.check { () throws(AccessRefusal) in
+            if isWrite {
+                try permit.checkWrite(allOf: keys)
+            } else {
+                try permit.checkRead(allOf: keys)
+            }
+        }
+    }
+
     /// The server proposes some commands itself.
     ///
     /// Renewals are authorized before they are proposed: existing logs hold anonymous renewals, which

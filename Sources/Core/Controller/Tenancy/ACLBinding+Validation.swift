@@ -24,6 +24,7 @@ extension ACLBinding {
         guard let text = String(validating: name.array, as: UTF8.self) else {
             return "the resource name must be valid UTF-8"
         }
+        if ACLResource(type, name).isKeyPrefix { return keyPrefixProblem }
         let isWildcard = pattern == .literal && name == Self.wildcard
         guard isWildcard || type.allowsName(text, isPrefix: pattern == .prefixed) else {
             return "no \(type.name) can \(pattern == .literal ? "be named" : "start with") "
@@ -38,6 +39,13 @@ extension ACLBinding {
                 + checked.map(\.name).joined(separator: ", ")
         }
         return nil
+    }
+
+    /// An older node ignores a rule for keys, which is safe only if it grants.
+    private var keyPrefixProblem: String? {
+        let isGrant = isAllowed || principal == Controller.deletedPrincipal
+        return isGrant && pattern == .prefixed && [.read, .write, .all].contains(operation)
+            ? nil : "a rule for KEYSPACE:PREFIX must be prefixed, and allow read, write or all"
     }
 
     /// Why the rule cannot be added to a tenant, or nil.
@@ -126,7 +134,7 @@ extension ACLResourceType {
     }
 
     /// The operations that requests check; Kafka's types accept all, so that its ACLs can be copied.
-    fileprivate var checkedOperations: [ACLOperation] {
+    public var checkedOperations: [ACLOperation] {
         switch self {
         case .keyspace: [.read, .write, .create, .delete, .alter, .describe]
         case .subject: [.read, .write, .delete, .describe, .describeConfigs, .alterConfigs]

@@ -62,6 +62,19 @@ public struct ACLResource: Sendable, Hashable {
         ACLResource(.keyspace, ByteSlice(name))
     }
 
+    /// The keys of a keyspace that start with a prefix, named `KEYSPACE:PREFIX`.
+    public static func keys(of keyspace: String, prefix: String = "") -> ACLResource {
+        .keyspace("\(keyspace):\(prefix)")
+    }
+
+    /// Whether it names keys, and so no keyspace.
+    public var isKeyPrefix: Bool {
+        guard type == .keyspace, let colon = name.array.firstIndex(of: UInt8(ascii: ":")) else {
+            return false
+        }
+        return KeyspaceName.isSound(name[0..<colon].text)
+    }
+
     public static func subject(_ name: String) -> ACLResource {
         ACLResource(.subject, ByteSlice(name))
     }

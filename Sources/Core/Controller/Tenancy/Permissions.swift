@@ -152,6 +152,14 @@ public struct Permissions: Sendable {
         }
     }
 
+    /// The prefixes of a keyspace's keys on which rules for `KEYSPACE:PREFIX` allow the operation.
+    public func keyPrefixes(allowing operation: ACLOperation, in keyspace: String) -> [ByteSlice] {
+        guard !denies(operation, .keyspace(keyspace)) else { return [] }
+        let start = ACLResource.keys(of: keyspace).name
+        return prefixes(allowing: [operation], of: .keyspace)
+            .filter { $0.array.starts(with: start.array) }.map { $0[start.count..<$0.count] }
+    }
+
     /// Whether a deny rule forbids the access, whatever else would allow it.
     ///
     /// A system keyspace has all resources of its service, so a rule for any of them denies its keys.

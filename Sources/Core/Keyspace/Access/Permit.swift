@@ -17,6 +17,18 @@ public struct Permit: Sendable {
         extent = .keys(user.roles.compactMap { table.role(named: $0) })
     }
 
+    /// Covers the keys with these prefixes, for a caller that is not one of the keyspace's users.
+    public init(readable: [ByteSlice], writable: [ByteSlice]) {
+        func permission(_ kind: Permission.Kind, _ prefix: ByteSlice) -> Permission {
+            var end = prefix.array
+            while end.last == .max { end.removeLast() }
+            end.append(end.popLast().map { $0 + 1 } ?? 0)
+            return Permission(permType: kind, key: prefix, rangeEnd: ByteSlice(end))
+        }
+        let all = readable.map { permission(.read, $0) } + writable.map { permission(.write, $0) }
+        extent = .keys([Role(name: "", permissions: all)])
+    }
+
     public var isUnlimited: Bool {
         if case .everything = extent { true } else { false }
     }

@@ -15,6 +15,9 @@ final class AccessControl {
 
         /// What deny rules withhold; they also bind anonymous callers and the keyspace's own users.
         var denied: KeyspaceRights = []
+
+        /// Nil unless ACLs add rights on some of the keys.
+        var keys: KeyScope?
         var isTenantAdmin = false
         var login = LoginStatus.deferred
     }
@@ -119,6 +122,7 @@ final class AccessControl {
                     hasRights && permissions.allows($0, resource)
                 })
                 grant.denied = KeyspaceRights(where: { permissions.denies($0, resource) })
+                if hasRights { grant.keys = KeyScope(permissions, in: name, whole: grant.rights) }
             }
         }
         if grants.count >= Limits.cachedCallersMax { grants = [:] }

@@ -61,7 +61,8 @@ extension ActiveCalls {
     func require(_ rights: @autoclosure () -> KeyspaceRights, _ call: Call) throws(KeyspaceError) {
         let isAllowed =
             call.login == .server
-            ? context.access.grant(of: call.caller, in: call.group).rights.isSuperset(of: rights())
+            ? context.access.grant(of: call.caller, in: call.group).rights(for: call.method)
+                .isSuperset(of: rights())
             : !isDenied(rights(), call)
         guard isAllowed else { throw .access(.permissionDenied) }
     }
@@ -90,6 +91,7 @@ extension ActiveCalls {
     func mayRead(_ events: [Event], _ call: Call) -> Bool {
         guard !events.isEmpty else { return true }
         guard denial(of: call) == nil, !isReplaying(to: call) else { return false }
+        guard areInScope(events, of: call) else { return false }
         guard let machine = machine(call), machine.isGuarded else { return true }
         return (try? machine.keyspace.authorize(events, by: call.login)) != nil
     }
@@ -213,7 +215,7 @@ extension ActiveCalls {
         case .keyspace where call.group == .defaultKeyspace && call.method.changesUsers:
             isClusterAdmin(call)
         case .keyspace(let needed):
-            grant.rights.isSuperset(of: needed)
+            grant.rights(for: call.method).isSuperset(of: needed)
                 || call.method.acceptsTenantPrefix && isClusterAdmin(call)
         case .tenant: call.caller.isClusterIdentity || isClusterAdmin(call)
         case .cluster: isClusterAdmin(call)

@@ -381,6 +381,7 @@ final class CallDispatcher {
             calls.end(call, isInterrupted ? calls.interruption(of: call) : status)
             return false
         }
+        guard calls.admitsKeys(in: message(), of: call) else { return false }
         // Their handlers admit these, by what the request contains.
         if method == .range { return true }
         if method == .txn || method == .watch { return calls.reauthorize(call) }

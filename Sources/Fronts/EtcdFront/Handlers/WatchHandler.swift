@@ -208,8 +208,11 @@ final class WatchHandler: CallHandler {
         _ watch: WatchCreateRequest,
         _ machine: KeyspaceMachine
     ) -> GRPCStatus? {
-        guard machine.isGuarded else { return nil }
         let key = watch.key.isEmpty ? "\0" : watch.key
+        guard calls.isInScope(key, watch.rangeEnd, of: call) else {
+            return ErrorMapping.permissionDenied
+        }
+        guard machine.isGuarded else { return nil }
         do throws(KeyspaceError) {
             let range = RangeRequest(key: key, rangeEnd: watch.rangeEnd)
             try machine.keyspace.authorize(range, by: call.login)

@@ -110,7 +110,7 @@ final class CallResolver {
         let target = CallTarget(group: group, caller: caller)
         guard denial(of: target, policy) == nil else { return nil }
         if query.refreshesMetadata, caller.isClusterIdentity, case .keyspace(let needed) = policy,
-            !context.access.grant(of: caller, in: group).rights.isSuperset(of: needed)
+            !context.access.grant(of: caller, in: group).rightsOnSomeKeys.isSuperset(of: needed)
         {
             return nil
         }

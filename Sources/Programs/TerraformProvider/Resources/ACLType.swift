@@ -73,8 +73,10 @@ struct ACLType: ResourceType {
             "resource_name",
             "Give a name, or * for all."
         )
+        // What follows a colon is a prefix of keys.
         try require(
-            type != .topic && type != .keyspace || name.string?.contains("/") != true,
+            type != .topic && type != .keyspace
+                || name.string?.prefix(while: { $0 != ":" }).contains("/") != true,
             "resource_name",
             "Name the \(typeName) without its tenant."
         )

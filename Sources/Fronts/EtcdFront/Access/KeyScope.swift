@@ -1,0 +1,148 @@
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletModel
+
+/// The keys that a cluster identity may use in a keyspace for which it has ACLs on `KEYSPACE:PREFIX`.
+final class KeyScope {
+    /// The rights on at least some keys.
+    let rights: KeyspaceRights
+    let permit: Permit
+
+    /// Nil if no such ACL adds to `whole`, the caller's rights in the whole keyspace.
+    init?(_ permissions: Permissions, in keyspace: String, whole: KeyspaceRights) {
+        let readable: [ByteSlice] =
+            whole.contains(.read)
+            ? [.empty] : permissions.keyPrefixes(allowing: .read, in: keyspace)
+        let writable: [ByteSlice] =
+            whole.contains(.write)
+            ? [.empty] : permissions.keyPrefixes(allowing: .write, in: keyspace)
+        var rights = whole
+        if !readable.isEmpty { rights.insert(.read) }
+        if !writable.isEmpty { rights.insert(.write) }
+        guard rights != whole else { return nil }
+        if !permissions.denies(.describe, .keyspace(keyspace)) { rights.insert(.describe) }
+        self.rights = rights
+        permit = Permit(readable: readable, writable: writable)
+    }
+}
+
+extension AccessControl.Grant {
+    var rightsOnSomeKeys: KeyspaceRights { keys?.rights ?? rights }
+
+    /// The rights with which a call is admitted; ``ActiveCalls/admitsKeys(in:of:)`` then checks its keys.
+    func rights(for method: EtcdMethod) -> KeyspaceRights {
+        guard let keys else { return rights }
+        return switch method {
+        case .range, .rangeStream, .readHistory, .put, .deleteRange, .txn, .watch, .leaseGrant,
+            .leaseRevoke, .leaseKeepAlive, .leaseTimeToLive, .lock, .unlock, .campaign, .proclaim,
+            .resign, .leader, .observe, .status, .alarm:
+            keys.rights
+        default: rights
+        }
+    }
+}
+
+extension ActiveCalls {
+    /// Fails the call and returns false if a request uses keys or leases outside its caller's scope.
+    ///
+    /// A watch is checked by its handler, which rejects it without ending its stream.
+    func admitsKeys(in message: @autoclosure () -> ByteSlice, of call: Call) -> Bool {
+        guard let permit = scope(of: call)?.permit else { return true }
+        let use: KeyUse
+        do throws(DecodeError) {
+            let limits = context.settings.limits.raised(if: call.isLarge).txn
+            guard let found = try KeyUse(message(), of: call.method, operationsMax: limits.total)
+            else { return true }
+            use = found
+        } catch {
+            fail(call, .undecodable(error))
+            return false
+        }
+        guard let keyspace = requireMachine(call)?.keyspace else { return false }
+        do throws(KeyspaceError) {
+            switch use {
+            case .like(let request): try keyspace.authorize(request, with: permit)
+            case .lease(let id, let isWrite):
+                try keyspace.authorize(LeaseID(id), with: permit, isWrite: isWrite)
+            }
+            return true
+        } catch {
+            fail(call, error)
+            return false
+        }
+    }
+
+    /// Whether the caller has no scope, or may read this range in it.
+    func isInScope(_ key: ByteSlice, _ rangeEnd: ByteSlice, of call: Call) -> Bool {
+        scope(of: call).map { (try? $0.permit.checkRead(key, rangeEnd)) != nil } ?? true
+    }
+
+    func areInScope(_ events: [Event], of call: Call) -> Bool {
+        guard let permit = scope(of: call)?.permit else { return true }
+        return events.allSatisfy { (try? permit.checkRead($0.kv?.key ?? .empty)) != nil }
+    }
+
+    private func scope(of call: Call) -> KeyScope? {
+        call.login == .server ? context.access.grant(of: call.caller, in: call.group).keys : nil
+    }
+}
+
+/// What a request does with keys.
+private enum KeyUse {
+    /// It needs the same permissions as this transaction.
+    case like(TxnRequest)
+    case lease(Int64, isWrite: Bool)
+
+    /// Nil if the request names no key, or needs its rights in the whole keyspace.
+    init?(_ message: ByteSlice, of method: EtcdMethod, operationsMax: Int) throws(DecodeError) {
+        func one(_ operation: RequestOp) -> KeyUse { .like(TxnRequest(success: [operation])) }
+        switch method {
+        case .range, .rangeStream:
+            self = one(RequestOp(request: .requestRange(try RangeRequest(decoding: message))))
+        case .readHistory:
+            let request = try HistoryRequest(decoding: message)
+            let range = RangeRequest(key: request.key, rangeEnd: request.rangeEnd)
+            self = one(RequestOp(request: .requestRange(range)))
+        case .put: self = one(RequestOp(request: .requestPut(try PutRequest(decoding: message))))
+        case .deleteRange:
+            let request = try DeleteRangeRequest(decoding: message)
+            self = one(RequestOp(request: .requestDeleteRange(request)))
+        case .txn: self = .like(try TxnRequest(decoding: message, allowing: operationsMax))
+        case .leaseRevoke:
+            self = .lease(try LeaseRevokeRequest(decoding: message).id, isWrite: true)
+        case .leaseKeepAlive:
+            self = .lease(try LeaseKeepAliveRequest(decoding: message).id, isWrite: true)
+        case .leaseTimeToLive:
+            let request = try LeaseTimeToLiveRequest(decoding: message)
+            guard request.keys else { return nil }
+            self = .lease(request.id, isWrite: false)
+        case .lock:
+            let request = try LockRequest(decoding: message)
+            self = .like(.queueing(for: request.name, lease: request.lease))
+        case .campaign:
+            let request = try CampaignRequest(decoding: message)
+            self = .like(.queueing(for: request.name, lease: request.lease))
+        case .leader, .observe:
+            self = .like(.looking(at: try LeaderRequest(decoding: message).name))
+        case .unlock:
+            let request = DeleteRangeRequest(key: try UnlockRequest(decoding: message).key)
+            self = one(RequestOp(request: .requestDeleteRange(request)))
+        case .resign:
+            guard let leader = try ResignRequest(decoding: message).leader else { return nil }
+            self = .like(.leave(leader.key, createRevision: leader.rev))
+        case .proclaim:
+            guard let leader = try ProclaimRequest(decoding: message).leader else { return nil }
+            self = .like(
+                .proclaim(
+                    leader.key,
+                    createRevision: leader.rev,
+                    value: .empty,
+                    lease: leader.lease
+                )
+            )
+        default: return nil
+        }
+    }
+}
