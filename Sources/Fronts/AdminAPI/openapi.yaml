@@ -616,6 +616,7 @@ paths:
       operationId: createUser
       summary: Creates a user.
       tags: [access]
+      requestBody: {content: {application/json: {schema: {required: [password]}}}}
       responses:
         "201": {$ref: "#/components/responses/Created"}
   /users/{name}:
@@ -1183,7 +1184,6 @@ components:
               quotas: {$ref: "#/components/schemas/Quotas"}
     ACL:
       x-swift-type: ACLRule
-      properties: {prefix: {default: false}, deny: {default: false}, host: {default: "*"}}
     TopicResource:
       properties:
         name: {pattern: "^[A-Za-z0-9._-]{1,249}$"}
@@ -1326,14 +1326,10 @@ components:
       properties:
         quotas: {$ref: "#/components/schemas/Quotas"}
     TenantUpdate: {}
-    NewUser:
-      x-swift-type: AccessRoutes.NewUser
-      properties:
-        password: {minLength: 1}
     NewPassword:
       x-swift-type: AccessRoutes.NewPassword
       properties:
-        password: {minLength: 1}
+        password: {minLength: 1, writeOnly: true}
     NewRevocation:
       x-swift-type: LoginRoutes.NewRevocation
       minProperties: 1
@@ -1426,5 +1422,6 @@ components:
     KeyspaceResource: {}
     UserResource:
       properties:
+        name: {minLength: 1}
         password: {minLength: 1}
         initial_password: {minLength: 1, description: Used only to create a user that has no password here.}

@@ -42,21 +42,34 @@ public struct ACLRule: DeclaredResource, Hashable, CustomStringConvertible {
             "resource_name",
             .string,
             .optional,
-            "A name, or `*` for all. Every type but `cluster` needs one."
+            "A name, or `*` for all. Every type but `cluster` needs one.",
+            flag: .init(syntax: .custom)
         ),
         .init(
             "prefix",
             .bool,
             .defaulted(false),
-            "Whether it covers all names that start with `resource_name`. Default: `false`."
+            "Whether it covers all names that start with `resource_name`. Default: `false`.",
+            flag: .init(help: "Treat the resource names as prefixes.")
         ),
         .init(
             "deny",
             .bool,
             .defaulted(false),
-            "Whether it denies the operations instead of allowing them. Default: `false`."
+            "Whether it denies the operations instead of allowing them. Default: `false`.",
+            flag: .init(syntax: .custom)
         ),
-        .init("host", .string, .defaulted("*"), "The client's IP address. Default: `*`, for all."),
+        .init(
+            "host",
+            .string,
+            .defaulted("*"),
+            "The client's IP address. Default: `*`, for all.",
+            flag: .init(
+                help: "Only for clients at this IP address or CIDR range. Repeatable.",
+                valueName: "ip,...",
+                syntax: .repeatedNames
+            )
+        ),
     ]
 
     public var user: String

@@ -42,13 +42,9 @@ public struct CachePrefixResource: DeclaredResource, Equatable {
             "delay_ms",
             .integer(Int64(delayRangeMs.lowerBound)...Int64(delayRangeMs.upperBound)),
             .optional,
-            "For write-back, when a write is flushed. Default: \(defaultDelayMs).",
-            flag: .init(
-                name: "delay",
-                help: "For write-back, when a write is flushed. (default: 1s)",
-                valueName: "duration",
-                syntax: .duration
-            )
+            "For write-back, when a write is flushed.",
+            default: defaultDelayMs,
+            flag: .init(name: "delay", valueName: "duration", syntax: .duration)
         ),
         .init(
             "compact",
@@ -74,10 +70,11 @@ public struct CachePrefixResource: DeclaredResource, Equatable {
             "partitions",
             .integer(1...Int64(DurablePartition.countMax)),
             .unmanaged,
-            "For a durable prefix, their number; a change splits or merges them. Default: \(defaultPartitions).",
+            "For a durable prefix, their number; a change splits or merges them.",
+            default: defaultPartitions,
             flag: .init(
                 help:
-                    "For a durable prefix, the number of partitions; another number splits or merges them. (default: 1)",
+                    "For a durable prefix, the number of partitions; another number splits or merges them.",
                 valueName: "count"
             )
         ),
@@ -85,8 +82,9 @@ public struct CachePrefixResource: DeclaredResource, Equatable {
             "replicas",
             .integer(3...5, only: [3, 5]),
             .unmanaged,
-            "3 or 5 for each partition. Default: \(defaultReplicas).",
-            flag: .init(help: "How many nodes hold each partition. (default: 3)", valueName: "3|5")
+            "3 or 5 for each partition.",
+            default: Int(defaultReplicas),
+            flag: .init(help: "How many nodes hold each partition.", valueName: "3|5")
         ),
         .init(
             "regions",

@@ -2,7 +2,8 @@ internal import MartletController
 public import MartletModel
 
 /// A keyspace and its placement policy.
-public struct KeyspaceResource: DeclaredResource, Equatable {
+public struct KeyspaceResource: DeclaredResource, CollectedResource, Equatable {
+    public static let collection = "keyspaces"
     public static let fields: [ResourceField] = [
         .init("name", .string, .required, "The keyspace's name.", isIdentity: true),
         .init(

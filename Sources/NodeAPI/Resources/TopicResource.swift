@@ -4,7 +4,9 @@ internal import MartletHost
 internal import MartletModel
 
 /// A topic; the cluster's defaults apply to what is nil when it is created.
-public struct TopicResource: DeclaredResource, Equatable {
+public struct TopicResource: DeclaredResource, CollectedResource, Equatable {
+    public static let collection = "topics"
+    public static let takesTenant = true
     public static let fields: [ResourceField] = [
         .init("name", .string, .required, "The topic's name.", isIdentity: true),
         .init(
@@ -12,20 +14,31 @@ public struct TopicResource: DeclaredResource, Equatable {
             .integer(1...Int64(Int32.max)),
             .unmanaged,
             "The partition count, which can only be increased. If it is omitted, a new topic gets "
-                + "the cluster's default and an existing one keeps its count."
+                + "the cluster's default and an existing one keeps its count.",
+            flag: .init(
+                short: "p",
+                help:
+                    "The partition count, which can only be increased. A new topic has the cluster's."
+            )
         ),
         .init(
             "replicas",
             .integer(1...Int64(Int16.max)),
             .unmanaged,
             "The replicas of each partition. If it is omitted, a new topic gets the cluster's "
-                + "default and an existing one keeps its count."
+                + "default and an existing one keeps its count.",
+            flag: .init(
+                short: "r",
+                alias: "replication-factor",
+                help: "The replication factor. A new topic has the cluster's."
+            )
         ),
         .init(
             "settings",
             .stringMap,
             .defaulted([:]),
-            "Topic settings such as `retention.ms`. Those that it lacks have their defaults."
+            "Topic settings such as `retention.ms`. Those that it lacks have their defaults.",
+            flag: .init(syntax: .custom)
         ),
     ]
 
@@ -34,6 +47,7 @@ public struct TopicResource: DeclaredResource, Equatable {
 
     /// The topic setting that lists the regions which may hold replicas.
     public static let regionsSetting = "placement.regions"
+    public static let leaderRegionSetting = "placement.leader.region"
 
     public var name: String
     public var partitions: Int32?

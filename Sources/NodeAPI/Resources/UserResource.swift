@@ -2,7 +2,9 @@ internal import MartletController
 internal import MartletHost
 
 /// A user that logs in with a password.
-public struct UserResource: DeclaredResource, Equatable, CustomStringConvertible {
+public struct UserResource: DeclaredResource, CollectedResource, Equatable, CustomStringConvertible
+{
+    public static let collection = "users"
     public static let fields: [ResourceField] = [
         .init("name", .string, .required, "The name, without the tenant.", isIdentity: true),
         .init(
@@ -11,7 +13,13 @@ public struct UserResource: DeclaredResource, Equatable, CustomStringConvertible
             .optional,
             "A new user needs one. If it is omitted, an existing user keeps its password.",
             isSensitive: true,
-            isWriteOnly: true
+            isWriteOnly: true,
+            flag: .init(
+                name: "new-password-file",
+                help: "Read the user's password from the first line of this file.",
+                valueName: "file",
+                syntax: .secretFile
+            )
         ),
     ]
 
@@ -28,6 +36,11 @@ public struct UserResource: DeclaredResource, Equatable, CustomStringConvertible
     public init(name: String, password: String? = nil) {
         self.name = name
         self.password = password
+    }
+
+    /// Returns 192 random bits in hexadecimal.
+    public static func generatePassword() -> String {
+        (0..<48).map { _ in String(Int.random(in: 0..<16), radix: 16) }.joined()
     }
 
     /// Keeps the password out of logs.

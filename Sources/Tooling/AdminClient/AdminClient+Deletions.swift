@@ -36,22 +36,28 @@ extension AdminClient {
         of target: Deletable,
         query: [String: String?]
     ) async throws(AdminError) -> AdminRequest? {
-        var query = query
-        let path: (collection: String, name: String?)
-        switch target {
-        case .node(let id): path = ("nodes", id)
-        case .backup(let id): path = ("backups", id)
-        case .tenant(let name): path = ("tenants", name)
-        case .keyspace(let name, let tenant):
-            path = ("keyspaces", try await qualified(name, in: tenant))
-        case .user(let name, let tenant): path = ("users", try await qualified(name, in: tenant))
-        case .topic(let name, let tenant):
-            path = ("topics", name)
-            query["tenant"] = tenant
-        case .cachePrefix(let prefix, let tenant):
-            path = ("cache", "prefix")
-            (query["prefix"], query["tenant"]) = (prefix, tenant)
+        func request(
+            _ type: any CollectedResource.Type,
+            _ name: String,
+            _ tenant: String?
+        ) async throws(AdminError) -> AdminRequest? {
+            var query = query
+            if type.takesTenant { query["tenant"] = tenant }
+            let name = type.takesTenant ? name : try await qualified(name, in: tenant)
+            return name.map { AdminRequest(.DELETE, type.collection, $0, query: query) }
         }
-        return path.name.map { AdminRequest(.DELETE, path.collection, $0, query: query) }
+        switch target {
+        case .node(let id): return AdminRequest(.DELETE, "nodes", id, query: query)
+        case .backup(let id): return AdminRequest(.DELETE, "backups", id, query: query)
+        case .tenant(let name): return AdminRequest(.DELETE, "tenants", name, query: query)
+        case .keyspace(let name, let tenant):
+            return try await request(KeyspaceResource.self, name, tenant)
+        case .user(let name, let tenant): return try await request(UserResource.self, name, tenant)
+        case .topic(let name, let tenant):
+            return try await request(TopicResource.self, name, tenant)
+        case .cachePrefix(let prefix, let tenant):
+            let query = query.merging(["prefix": prefix, "tenant": tenant]) { $1 }
+            return AdminRequest(.DELETE, "cache", "prefix", query: query)
+        }
     }
 }

@@ -1,15 +1,6 @@
 public import MartletResources
 internal import NIOHTTP1
 
-/// A resource that a cluster admin names as `TENANT/NAME`, in the collection of all tenants.
-public protocol QualifiedResource: DeclaredResource {
-    static var collection: String { get }
-    var name: String { get set }
-}
-
-extension KeyspaceResource: QualifiedResource { public static let collection = "keyspaces" }
-extension UserResource: QualifiedResource { public static let collection = "users" }
-
 // A `tenant` that is nil is the caller's own. A read returns nil if the resource or its tenant does not
 // exist.
 extension AdminClient {
@@ -87,7 +78,8 @@ extension AdminClient {
         )
     }
 
-    public func find<Resource: QualifiedResource>(
+    /// Finds a resource in the list of all tenants' resources; a topic has ``topic(_:in:)``.
+    public func find<Resource: CollectedResource>(
         _ type: Resource.Type,
         _ name: String,
         in tenant: String?
@@ -99,13 +91,13 @@ extension AdminClient {
         return resource
     }
 
-    public func create<Resource: QualifiedResource>(
+    public func create<Resource: CollectedResource>(
         _ resource: Resource,
         in tenant: String?
     ) async throws(AdminError) {
         var resource = resource
-        resource.name = try await existing(resource.name, in: tenant)
-        try await send(AdminRequest(.POST, Resource.collection).with(resource))
+        if !Resource.takesTenant { resource.name = try await existing(resource.name, in: tenant) }
+        try await send(AdminRequest(creating: resource, in: tenant))
     }
 
     /// Returns a topic with the settings that were made for it, or nil for those if they are hidden.
@@ -114,10 +106,6 @@ extension AdminClient {
         let request = AdminRequest(.GET, "topics", name, query: ["tenant": tenant])
         let details: TopicDetails? = try await sendIfFound(request)?.decode()
         return details?.resource
-    }
-
-    public func create(_ topic: TopicResource, in tenant: String?) async throws(AdminError) {
-        try await send(AdminRequest(.POST, "topics", query: ["tenant": tenant]).with(topic))
     }
 
     public func update(

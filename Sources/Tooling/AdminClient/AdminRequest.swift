@@ -2,6 +2,7 @@ internal import FoundationEssentials
 internal import MartletClientCore
 internal import MartletModel
 internal import MartletRemote
+internal import MartletResources
 internal import NIOHTTP1
 
 /// One request to a route under `/api/v1`.
@@ -31,6 +32,14 @@ struct AdminRequest: Sendable {
             path.map(encode).joined(separator: "/")
             + (pairs.isEmpty ? "" : "?" + pairs.sorted().joined(separator: "&"))
         isIdempotent = method != .POST
+    }
+
+    init<Resource: CollectedResource>(
+        creating resource: Resource,
+        in tenant: String?
+    ) throws(AdminError) {
+        let query = ["tenant": Resource.takesTenant ? tenant : nil]
+        self = try AdminRequest(.POST, Resource.collection, query: query).with(resource)
     }
 
     func with(_ value: some Encodable) throws(AdminError) -> AdminRequest {

@@ -637,17 +637,42 @@ def test_offsets_are_reset_after_a_preview(console, root, name):
     assert committed_offset(root, name, name) is None
 
 
-def test_a_field_that_is_added_to_a_resource_is_in_its_form(console, root, url, name):
+@pytest.mark.parametrize(
+    ("schema", "page", "button", "typed", "body"),
+    [
+        (
+            "KeyspaceResource", "/keyspaces", "Create keyspace",
+            {"Name": "added", "Regions": "eu, us"},
+            {"name": "added", "regions": ["eu", "us"], "idle_ms": 20},
+        ),
+        (
+            "UserResource", "/users", "Create user",
+            {"Name": "added", "Password": " p", "Repeat password": " p"},
+            {"name": "added", "password": " p", "idle_ms": 20},
+        ),
+        (
+            "ACL", "/acls", "Add ACL",
+            {"User": "a", "Resource type": "cluster", "Deny": "yes", "alter": True},
+            {"add": [
+                {"user": "a", "resource_type": "cluster", "deny": True, "operation": "alter", "idle_ms": 20}
+            ]},
+        ),
+    ],
+)  # fmt: skip
+def test_a_field_that_is_added_to_a_resource_is_in_its_form(
+    console, root, url, schema, page, button, typed, body
+):
     document = AdminAPI(url, root.ssl_context()).get("openapi.json")
     added = {"type": "integer", "minimum": 10, "maximum": 99, "description": "How long."}
-    document["components"]["schemas"]["KeyspaceResource"]["properties"]["idle_ms"] = added
-    console.page.route("**/api/v1/openapi.json", lambda route: route.fulfill(json=document), times=1)
-    console.open("/keyspaces")
-    console.click("Create keyspace")
+    document["components"]["schemas"][schema]["properties"]["idle_ms"] = added
+    console.page.route("**/api/v1/openapi.json", lambda route: route.fulfill(json=document), times=2)
+    console.open(page)
+    console.click(button)
     expect(console.dialog).to_contain_text("How long.")
-    with console.page.expect_request(lambda request: request.method == "POST") as sent:
-        console.submit({"Name": name, "Regions": "eu, us", "Idle ms": "20"})
-    assert sent.value.post_data_json == {"name": name, "regions": ["eu", "us"], "idle_ms": 20}
+    with console.page.expect_request(lambda request: request.method != "GET") as sent:
+        console.submit(typed | {"Idle ms": "20"})
+    assert sent.value.post_data_json == body
+    console.page.unroute("**/api/v1/openapi.json")
 
 
 def test_keys_are_browsed_by_folder_and_watched(console, root, name):

@@ -14,12 +14,34 @@ import Testing
         QuotaLimits.names(ofUser: ofUser).map { .init($0, ["x-kubernetes-int-or-string": true]) }
     }
 
+    /// A User's ACL names no user, and has a set of operations.
+    private var acl: [JSONValue.Member] {
+        ACLRule.specProperties.filter { $0.key != "user" }.map { member in
+            var schema = member.value.fields
+            switch member.key {
+            case "resourceType":
+                schema["enum"] = .strings(ACLRule.ResourceType.checked.map(\.rawValue))
+                schema["description"] = nil
+            case "resourceName": schema["minLength"] = 1
+            case "operation":
+                schema["enum"] = .strings(ACLRule.Operation.checked.map(\.rawValue))
+                let set: JSONValue = [
+                    "type": "array", "minItems": 1, "x-kubernetes-list-type": "set",
+                    "items": .fields(schema),
+                ]
+                return JSONValue.Member("operations", set)
+            default: break
+            }
+            return JSONValue.Member(member.key, .fields(schema))
+        }
+    }
+
     @Test func theGeneratedFieldsAreCurrent() throws {
         let sections: [(file: String, fields: [JSONValue.Member])] = [
             ("keyspaces", KeyspaceResource.specProperties),
             ("topics", TopicResource.specProperties),
             ("tenants", TenantResource.specProperties),
-            ("tenants", quotas(ofUser: false)), ("users", quotas(ofUser: true)),
+            ("tenants", quotas(ofUser: false)), ("users", acl), ("users", quotas(ofUser: true)),
         ]
         var ends: [String: Int] = [:]
         for section in sections {

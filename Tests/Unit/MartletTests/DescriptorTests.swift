@@ -1,5 +1,7 @@
 import ArgumentParser
+import HTTPTypes
 import MartletModel
+import MartletNodeRuntime
 import MartletNodeSettings
 import MartletOperations
 import NIOHTTP1
@@ -14,7 +16,8 @@ import Testing
 @testable import MartletTerraformProvider
 
 /// A keyspace to which `idle-ms` has been added: one property, and one row in the descriptor.
-private struct ExtendedKeyspace: DeclaredResource, Equatable {
+private struct ExtendedKeyspace: DeclaredResource, ServedResource, Equatable {
+    static let collection = KeyspaceResource.collection
     static let fields =
         KeyspaceResource.fields + [
             ResourceField("idle_ms", .integer(10...99), .optional, "How long.", risk: "idle")
@@ -28,6 +31,18 @@ private struct ExtendedKeyspace: DeclaredResource, Equatable {
 
     func validate() throws(ManifestError) {
         if let rangeProblem { throw ManifestError(rangeProblem) }
+    }
+
+    func create(with client: NodeClient, as caller: Caller) async throws {
+        try await client.perform(CreateKeyspace(name, policy: nil))
+    }
+
+    static func deletion(of name: String) -> DropKeyspaceRequest {
+        KeyspaceResource.deletion(of: name)
+    }
+
+    static func plan(deleting name: String, as caller: Caller) async throws -> LossPlan {
+        try await KeyspaceResource.plan(deleting: name, as: caller)
     }
 }
 
@@ -57,23 +72,43 @@ private struct ExtendedKeyspace: DeclaredResource, Equatable {
         #expect(keyspace.exported.yaml == "name: a\nidle-ms: 20")
     }
 
-    @Test func anAddedFieldGoesFromTheClientToTheAPI() throws {
-        let body = try #require(try AdminRequest(.POST, "keyspaces").with(keyspace).body)
-        #expect(try JSONValue(parsing: body)["idle_ms"] == 20)
-        #expect(try JSON.decode(ExtendedKeyspace.self, from: body) == keyspace)
+    /// The routes that the admin API derives for the resource.
+    private var routes: [String: [RouteTable.Method: RouteTable.Route]] {
+        let node = LocalNode { _ in preconditionFailure("no request is served") }
+        var table = RouteTable(
+            Authenticator(node: node, allowsAnonymous: true, audit: AuditQueue(), tokens: nil)
+        )
+        table.addChanges(of: ExtendedKeyspace.self)
+        return table.routes
     }
 
-    /// test_console.py checks that a form has a control for each property of such a schema.
-    @Test func anAddedFieldIsInTheOpenAPISchema() throws {
-        let object = try BodySchemas(naming: [:]).schema(of: ExtendedKeyspace.self, isRequest: true)
-        #expect(object["properties"]?["idle_ms"]?.fields == schema.fields)
-        #expect(object["required"] == ["name"])
+    @Test func anAddedFieldGoesFromTheClientToTheAPI() throws {
+        let request = try AdminRequest(creating: keyspace, in: nil)
+        let body = try #require(request.body)
+        #expect(try JSONValue(parsing: body)["idle_ms"] == 20)
+        let type = try #require(routes[request.target]?[.post]?.requestType as? any Codable.Type)
+        #expect(try JSON.decode(type, from: body) as? ExtendedKeyspace == keyspace)
+        #expect(routes["keyspaces/{name}"]?[.delete]?.query == Consent.parameters)
+    }
+
+    /// The console builds its forms from this document, and test_console.py gives it the same property.
+    @Test func anAddedFieldIsInTheOpenAPIDocument() throws {
+        let operation = try OpenAPIDocument(routes).value()["paths"]?["/keyspaces"]?["post"]
+        let object = operation?["requestBody"]?["content"]?["application/json"]?["schema"]
+        #expect(object?["properties"]?["idle_ms"]?.fields == schema.fields)
+        #expect(object?["required"] == ["name"])
     }
 
     @Test func anAddedFieldIsAnOption() throws {
         typealias Options = ResourceOptions<ExtendedKeyspace>
         #expect(try Options.parse(["--idle-ms", "20"]).resource(["name": "a"]) == keyspace)
         #expect(Options.helpMessage().contains("--idle-ms <idle-ms>     How long."))
+    }
+
+    @Test func aNumberThatItsPropertyCannotHoldIsAUsageError() throws {
+        let options = try ResourceOptions<TopicResource>.parse(["-r", "70000"])
+        let error = #expect(throws: ValidationError.self) { try options.resource(["name": "a"]) }
+        #expect(error?.message == "Invalid option: replicas must be from 1 to 32767.")
     }
 
     @Test(arguments: [["--replicas", "4"], ["--regions", "a,"], ["--leader-region", ""]])
@@ -116,7 +151,7 @@ private struct ExtendedKeyspace: DeclaredResource, Equatable {
 
     @Test func anAddedFieldIsInTheCustomResource() throws {
         #expect(ExtendedKeyspace.specProperties.last == JSONValue.Member("idleMs", schema))
-        #expect(try ExtendedKeyspace(spec: ["idleMs": 20], named: "a") == keyspace)
+        #expect(try ExtendedKeyspace(spec: ["idleMs": 20], with: ["name": "a"]) == keyspace)
     }
 
     /// `Codable` gives the admin API and its client the stored properties, so they must be the same fields.

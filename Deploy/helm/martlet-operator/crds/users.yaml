@@ -86,18 +86,14 @@ spec:
                       - rule: (self.resourceType == 'cluster') != has(self.resourceName)
                         message: every resource type except cluster needs a resourceName
                     properties:
-                      resourceType: {type: string, enum: [topic, group, transactional-id, keyspace, subject, flag-set, service, cache-key, cluster]}
-                      resourceName: {type: string, minLength: 1, maxLength: 255, description: "* matches every name."}
-                      prefix: {type: boolean, description: Matches the names that start with resourceName.}
-                      operations:
-                        type: array
-                        minItems: 1
-                        x-kubernetes-list-type: set
-                        items:
-                          type: string
-                          enum: [all, read, write, create, delete, alter, describe, describe-configs, alter-configs, idempotent-write]
-                      deny: {type: boolean}
-                      host: {type: string, maxLength: 64, description: One IP address. By default any.}
+                      # generated
+                      operations: {"items":{"description":"What the user does.","enum":["all","read","write","create","delete","alter","describe","cluster-action","describe-configs","alter-configs","idempotent-write"],"type":"string"},"minItems":1,"type":"array","x-kubernetes-list-type":"set"}
+                      resourceType: {"enum":["topic","group","transactional-id","keyspace","subject","flag-set","service","cache-key","cluster"],"type":"string"}
+                      resourceName: {"description":"A name, or `*` for all. Every type but `cluster` needs one.","maxLength":255,"minLength":1,"type":"string"}
+                      prefix: {"description":"Whether it covers all names that start with `resource_name`. Default: `false`.","type":"boolean"}
+                      deny: {"description":"Whether it denies the operations instead of allowing them. Default: `false`.","type":"boolean"}
+                      host: {"description":"The client's IP address. Default: `*`, for all.","maxLength":255,"type":"string"}
+                      # end
                 quotas:
                   type: object
                   description: The user's limits on each node, such as 500 or 10Mi. Rates are per second.

@@ -11,7 +11,7 @@ package enum NameList {
         _ values: [String],
         option: String
     ) throws(ValidationError) -> [String] {
-        let names = values.flatMap(RegionOptions.split)
+        let names = values.flatMap(split)
         guard !names.contains("") else {
             throw ValidationError("Invalid \(option): expected names separated by commas.")
         }
@@ -33,6 +33,13 @@ package enum NameList {
         }
         var seen: Set<ExactName> = []
         return names.filter { seen.insert(ExactName($0)).inserted }
+    }
+
+    /// Splits at commas, and drops the spaces around each name.
+    package static func split(_ list: String) -> [String] {
+        list.split(separator: ",", omittingEmptySubsequences: false).map {
+            $0.split(separator: " ").joined(separator: " ")
+        }
     }
 
     /// Joins names for a table cell.

@@ -3,27 +3,37 @@ import MartletHost
 package import MartletModel
 package import MartletResources
 
+/// Fields that each have an option.
+package protocol OptionFields: SendableMetatype { static var fields: [ResourceField] { get } }
+
+package enum OptionalFields<Resource: DeclaredResource>: OptionFields {
+    package static var fields: [ResourceField] {
+        Resource.fields.filter { $0.presence != .required && $0.flag.syntax != .custom }
+    }
+}
+
 /// An option for each optional field of a resource's descriptor.
+package typealias ResourceOptions<Resource: DeclaredResource> = FieldOptions<
+    OptionalFields<Resource>
+>
+
+/// The options of some fields.
 ///
 /// An empty value is an error, so that an unset shell variable cannot clear a field.
-package struct ResourceOptions<Resource: DeclaredResource>: ParsableArguments, CustomReflectable {
+package struct FieldOptions<Source: OptionFields>: ParsableArguments, CustomReflectable {
     /// A value of `--unset`.
     package struct Clearable: ExpressibleByArgument {
         fileprivate let field: ResourceField
 
         package static var allValueStrings: [String] {
-            fields.filter(\.flag.isClearable).map(\.flagName)
+            Source.fields.filter(\.flag.isClearable).map(\.flagName)
         }
 
         package init?(argument: String) {
-            let found = fields.first { $0.flag.isClearable && $0.flagName == argument }
+            let found = Source.fields.first { $0.flag.isClearable && $0.flagName == argument }
             guard let found else { return nil }
             field = found
         }
-    }
-
-    private static var fields: [ResourceField] {
-        Resource.fields.filter { $0.presence != .required }
     }
 
     /// The options that were given, by their fields' names.
@@ -36,14 +46,14 @@ package struct ResourceOptions<Resource: DeclaredResource>: ParsableArguments, C
 
     package init(from decoder: any Decoder) throws {
         let parsed = try decoder.container(keyedBy: OptionKey.self)
-        conversions = try Self.fields.map { ($0.name, try FieldOption(of: $0).read(parsed)) }
+        conversions = try Source.fields.map { ($0.name, try FieldOption(of: $0).read(parsed)) }
     }
 
     /// ArgumentParser finds a type's options by reflection.
     package var customMirror: Mirror {
         Mirror(
             self,
-            children: Self.fields.map { (label: $0.name, value: FieldOption(of: $0).wrapper) }
+            children: Source.fields.map { (label: $0.name, value: FieldOption(of: $0).wrapper) }
         )
     }
 
@@ -51,12 +61,22 @@ package struct ResourceOptions<Resource: DeclaredResource>: ParsableArguments, C
         for (name, run) in conversions { values[name] = try run() }
     }
 
+    /// The values of a repeatable option.
+    package func names(_ field: String) -> [String] {
+        values[field]?.elements?.compactMap(\.string) ?? []
+    }
+
     /// The resource with its required fields, the options, and an empty value in each cleared field.
-    package func resource(
+    package func resource<Resource>(
         _ required: [String: JSONValue],
         clearing cleared: [Clearable] = []
-    ) throws -> Resource {
+    ) throws -> Resource where Source == OptionalFields<Resource> {
         var all = values.merging(required) { $1 }
+        for field in Source.fields where field.flag.syntax == .secretFile {
+            all[field.name] = try values[field.name]?.string.map {
+                .string(try Password.read(from: $0))
+            }
+        }
         for field in cleared.map(\.field) {
             guard values[field.name] == nil else {
                 throw ValidationError(
@@ -65,7 +85,13 @@ package struct ResourceOptions<Resource: DeclaredResource>: ParsableArguments, C
             }
             all[field.name] = field.emptyValue
         }
-        return try Resource(values: all)
+        guard let resource = try? Resource(values: all) else {
+            // A number does not fit its property.
+            throw ValidationError(
+                "Invalid option: \(Resource.rangeProblem(in: all) ?? "wrong type")."
+            )
+        }
+        return resource
     }
 }
 
@@ -101,11 +127,8 @@ private struct FieldOption {
     }
 
     init(of field: ResourceField) {
-        let (flag, option) = (field.flag, "--" + field.flagName)
-        let name = NameSpecification.customLong(field.flagName)
-        let help = ArgumentHelp(
-            flag.help ?? field.summary,
-            valueName: flag.valueName ?? field.flagName
+        let (flag, option, name, help) = (
+            field.flag, "--" + field.flagName, field.optionNames, field.help
         )
         switch (field.kind, flag.syntax) {
         case (.bool, .negatable):
@@ -130,13 +153,13 @@ private struct FieldOption {
                 let expected = only.map { "\($0)" }.joined(separator: " or ")
                 throw ValidationError("Invalid \(option) \(number): expected \(expected).")
             }
-        case (_, .repeatedNames), (_, .repeatedUsers):
+        case (_, .repeatedNames), (_, .repeatedUsers), (_, .repeated):
             self.init(field, Option<[String]>(wrappedValue: [], name: name, help: help)) {
-                let given = $0.wrappedValue
-                let names =
-                    try flag.syntax == .repeatedUsers
-                    ? NameList.users(given, option: option) : NameList.parse(given, option: option)
-                return names.isEmpty ? nil : .strings(names)
+                $0.wrappedValue.isEmpty ? nil : .strings(try field.names(in: $0.wrappedValue))
+            }
+        case (_, .secretFile):
+            self.init(field, Option<String?>(name: name, help: help, completion: .file())) {
+                $0.wrappedValue.map(JSONValue.string)
             }
         case (.stringList, _), (.stringSet, _):
             self.init(field, Option<String?>(name: name, help: help)) {
@@ -151,5 +174,25 @@ private struct FieldOption {
         case (.stringMap, _):
             preconditionFailure("the command declares the options of the map \(field.name)")
         }
+    }
+}
+
+extension ResourceField {
+    fileprivate var optionNames: NameSpecification {
+        let short: [NameSpecification.Element] = flag.short.map { [.customShort($0)] } ?? []
+        let long = [flagName, flag.alias].compactMap(\.self)
+        return NameSpecification(short + long.map { .customLong($0) })
+    }
+
+    fileprivate var help: ArgumentHelp {
+        ArgumentHelp(flag.help ?? summary, valueName: flag.valueName ?? flagName)
+    }
+
+    fileprivate func names(in given: [String]) throws -> [String] {
+        let option = "--" + flagName
+        if flag.syntax == .repeatedUsers { return try NameList.users(given, option: option) }
+        if flag.syntax == .repeatedNames { return try NameList.parse(given, option: option) }
+        guard !given.contains("") else { throw ValidationError("\(option) must not be empty.") }
+        return given
     }
 }

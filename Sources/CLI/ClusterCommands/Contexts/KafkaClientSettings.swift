@@ -234,3 +234,31 @@ struct KafkaClientSettings {
         )
     }
 }
+
+extension KafkaClientSettings {
+    /// The reverse: the properties of a login, which differ because librdkafka rejects Java's names.
+    static func properties(
+        for port: ClientPorts.Port,
+        authority: String?,
+        user: String,
+        password: String
+    ) -> (java: ClientSettings.Pairs, librdkafka: ClientSettings.Pairs) {
+        let authority = port.isTLS ? authority : nil
+        let common = ClientSettings.present([
+            "bootstrap.servers": port.addresses.map(\.description).joined(separator: ","),
+            "security.protocol": port.isTLS ? "SASL_SSL" : "SASL_PLAINTEXT",
+            "sasl.mechanism": "SCRAM-SHA-256",
+        ])
+        let login = [user, password].map { $0.replacing(/["\\]/) { "\\" + $0.0 } }
+        let java = ClientSettings.present([
+            "sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required "
+                + "username=\"\(login[0])\" password=\"\(login[1])\";",
+            "ssl.truststore.type": authority == nil ? nil : "PEM",
+            "ssl.truststore.location": authority,
+        ])
+        let librdkafka = ClientSettings.present([
+            "sasl.username": user, "sasl.password": password, "ssl.ca.location": authority,
+        ])
+        return (common + java, common + librdkafka)
+    }
+}

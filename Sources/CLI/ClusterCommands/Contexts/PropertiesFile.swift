@@ -75,6 +75,16 @@ struct PropertiesFile {
         return first
     }
 
+    /// A value as Java reads it in any encoding.
+    static func escaped(_ value: String) -> String {
+        value.utf16.map { unit in
+            if unit == UInt8(ascii: "\\") { return "\\\\" }
+            let digits = String(Int(unit) + 0x10000, radix: 16).dropFirst()
+            return (0x20..<0x7f).contains(unit)
+                ? String(decoding: [unit], as: UTF16.self) : "\\u\(digits)"
+        }.joined()
+    }
+
     private static func unescaped(_ text: String, at place: String) throws(CLIError) -> String {
         var units: [UInt16] = []
         var rest = text.unicodeScalars[...]

@@ -18,6 +18,8 @@ struct Users: AsyncParsableCommand {
             A new password is prompted for, or read from standard input:
               martlet user create alice
               martlet user create alice < password.txt
+            An application gets a generated password, access to a prefix and its clients' settings:
+              martlet user create shop --prefix shop.
             """,
         subcommands: [
             Create.self, SetPassword.self, List.self, Delete.self, Connections.self,
@@ -28,18 +30,37 @@ struct Users: AsyncParsableCommand {
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "create",
-            abstract: "Create a user."
+            abstract: "Create a user, or with --prefix an application's login.",
+            discussion: """
+                With --prefix, it generates the password unless --new-password-file is given, and prints \
+                the settings of etcd, Kafka and Redis clients. It can be repeated: an existing user gets \
+                the access, and keeps its password.
+                """
         )
 
         @Argument(help: "The user's name.")
         var name: String
 
-        @OptionGroup var hashing: PasswordHashing
+        @Option(
+            help: ArgumentHelp(
+                "Allow the keys, topics, groups, transactional IDs, subjects and Redis keys that start with this. Repeatable.",
+                valueName: "prefix"
+            )
+        )
+        var prefix: [String] = []
+
+        @OptionGroup var credentials: Credentials
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
         func run() async throws {
-            try await hashing.set(name, isNew: true, with: etcd)
+            guard prefix.isEmpty else {
+                return try await ApplicationLogin(name, prefixes: prefix, credentials).create(
+                    with: etcd,
+                    output
+                )
+            }
+            try await credentials.set(name, isNew: true, with: etcd)
             output.show(
                 ["user": .text(name), "created": .flag(true)],
                 message: "created user \(name)"
@@ -56,12 +77,12 @@ struct Users: AsyncParsableCommand {
         @Argument(help: "The user's name.")
         var name: String
 
-        @OptionGroup var hashing: PasswordHashing
+        @OptionGroup var credentials: Credentials
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
         func run() async throws {
-            try await hashing.set(name, isNew: false, with: etcd)
+            try await credentials.set(name, isNew: false, with: etcd)
             output.show(
                 ["user": .text(name), "changed": .flag(true)],
                 message: "changed the password of \(name)"
@@ -152,13 +173,15 @@ extension Users {
     }
 
     /// Derives SCRAM credentials from a password and stores them.
-    struct PasswordHashing: ParsableArguments {
+    struct Credentials: ParsableArguments {
+        @OptionGroup var fields: ResourceOptions<UserResource>
+
         @Option(help: "The SCRAM iteration count, from 4096 to 16384.")
         var iterations = SCRAMCredential.iterationsByDefault
 
         /// The credentials are derived here, so the password never leaves this machine.
         func set(_ name: String, isNew: Bool, with etcd: EtcdOptions) async throws {
-            let password = try readPassword(for: name)
+            let password = ByteSlice(try given(for: name) ?? Password.readNew(for: name))
             try await etcd.withClient(.cluster) { client, _ in
                 try await client.setUser(
                     name,
@@ -169,7 +192,8 @@ extension Users {
             }
         }
 
-        private func readPassword(for name: String) throws(CLIError) -> ByteSlice {
+        /// Checks the options, and returns the password if they supply one.
+        func given(for name: String) throws -> String? {
             let allowed = SCRAMCredential.iterationsAllowed
             guard allowed.contains(iterations) else {
                 throw CLIError(
@@ -178,7 +202,7 @@ extension Users {
                     fix: "--iterations \(SCRAMCredential.iterationsByDefault)"
                 )
             }
-            return ByteSlice(try Password.readNew(for: name))
+            return try fields.resource(["name": .string(name)]).password
         }
     }
 }

@@ -3,6 +3,7 @@ import MartletCLISupport
 import MartletClientCore
 import MartletKafkaWire
 import MartletModel
+import MartletResources
 
 extension Topics {
     struct Describe: AsyncParsableCommand {
@@ -74,11 +75,11 @@ extension Topics {
                 settings.first { $0.name == name }?.value ?? ""
             }
             return KeyspacePolicy(
-                replicas: Int64(value(TopicSettingOptions.replicasName)) ?? 0,
-                regions: RegionOptions.split(value(TopicSettingOptions.regionsName)).filter {
+                replicas: Int64(value(TopicResource.replicasSetting)) ?? 0,
+                regions: NameList.split(value(TopicResource.regionsSetting)).filter {
                     !$0.isEmpty
                 },
-                leaderRegion: value(TopicSettingOptions.leaderRegionName)
+                leaderRegion: value(TopicResource.leaderRegionSetting)
             )
         }
     }

@@ -1,5 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
+import MartletModel
+import MartletResources
 
 /// The topic settings of `create` and `set`, given as arguments, with `--set` or by a shorthand.
 struct TopicSettingOptions: ParsableArguments {
@@ -12,20 +14,20 @@ struct TopicSettingOptions: ParsableArguments {
     )
     var options: [SettingAssignment] = []
 
-    @OptionGroup var location: RegionOptions
+    @OptionGroup var location: FieldOptions<Location>
 
-    static let replicasName = "replication.factor"
-    static let regionsName = "placement.regions"
-    static let leaderRegionName = "placement.leader.region"
+    /// A topic is pinned to regions with the options of a keyspace.
+    enum Location: OptionFields {
+        static let fields = KeyspaceResource.fields.filter {
+            ["regions", "leader_region"].contains($0.name)
+        }
+    }
 
     private var shorthands: [SettingAssignment] {
         [
-            SettingAssignment(
-                name: Self.regionsName,
-                value: location.regions?.joined(separator: ",")
-            ),
-            SettingAssignment(name: Self.leaderRegionName, value: location.leaderRegion),
-        ].filter { $0.value != nil }
+            (TopicResource.regionsSetting, location.names("regions").joined(separator: ",")),
+            (TopicResource.leaderRegionSetting, location.values["leader_region"]?.string ?? ""),
+        ].filter { !$0.1.isEmpty }.map { SettingAssignment(name: $0.0, value: $0.1) }
     }
 
     func validate() throws {

@@ -34,15 +34,7 @@ struct Topics: AsyncParsableCommand {
         @Argument(help: "The topic's name: 1 to 249 characters of a-z A-Z 0-9 . _ -")
         var name: String
 
-        @Option(name: .shortAndLong, help: "The partition count. (default: the cluster's)")
-        var partitions: Int32?
-
-        @Option(
-            name: [.short, .long, .customLong("replication-factor")],
-            help: "The replication factor. (default: the cluster's)"
-        )
-        var replicas: Int16?
-
+        @OptionGroup var fields: ResourceOptions<TopicResource>
         @OptionGroup var settings: TopicSettingOptions
 
         @Flag(help: "Validate the request without creating the topic.")
@@ -52,12 +44,13 @@ struct Topics: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
+            let topic = try fields.resource(["name": .string(name)])
             settings.warnOfDuplicates()
             try await kafka.withClient { client in
                 let created = try await client.topics.create(
                     name,
-                    partitions: partitions ?? -1,
-                    replicas: replicas ?? -1,
+                    partitions: topic.partitions ?? -1,
+                    replicas: topic.replicas ?? -1,
                     settings: settings.all.map { ($0.name, $0.value ?? "") },
                     isDryRun: dryRun
                 )
@@ -142,31 +135,18 @@ struct Topics: AsyncParsableCommand {
         var name: String
 
         @OptionGroup var settings: TopicSettingOptions
-
-        @Option(name: .shortAndLong, help: "The new partition count. It can only be increased.")
-        var partitions: Int32?
-
-        @Option(
-            name: [.short, .long, .customLong("replication-factor")],
-            help: "The new replication factor."
-        )
-        var replicas: Int16?
-
+        @OptionGroup var fields: ResourceOptions<TopicResource>
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         private var dryRun: Bool { confirmation.dryRun }
 
-        private var changes: [(name: String, value: String?)] {
-            var changes = settings.all.map { (name: $0.name, value: $0.value) }
-            if let replicas { changes.append((TopicSettingOptions.replicasName, "\(replicas)")) }
-            return changes
-        }
-
         func validate() throws {
-            if replicas != nil { try settings.checkNotAssigned(TopicSettingOptions.replicasName) }
-            guard !changes.isEmpty || partitions != nil else {
+            if fields.values["replicas"] != nil {
+                try settings.checkNotAssigned(TopicResource.replicasSetting)
+            }
+            guard !settings.all.isEmpty || !fields.values.isEmpty else {
                 throw ValidationError(
                     "Nothing to change: give NAME=VALUE, --partitions, --replicas, --regions or "
                         + "--leader-region."
@@ -175,13 +155,12 @@ struct Topics: AsyncParsableCommand {
         }
 
         func run() async throws {
+            var update = try fields.resource(["name": .string(name)]).update(
+                since: TopicResource(name: name)
+            )
+            update.settings.merge(settings.all.map { ($0.name, $0.value) }) { $1 }
             settings.warnOfDuplicates()
-            try await kafka.withClient { client in
-                let update = TopicUpdate(
-                    name: name,
-                    partitions: partitions,
-                    settings: Dictionary(changes.map { ($0.name, $0.value) }) { $1 }
-                )
+            try await kafka.withClient { [update] client in
                 try await client.topics.update(update, isDryRun: true)
                 let isApproved = try await confirmation.approve {
                     try await client.settings.plan(for: update)

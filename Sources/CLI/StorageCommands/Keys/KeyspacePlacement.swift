@@ -67,7 +67,7 @@ extension Keyspaces {
     }
 }
 
-extension ResourceOptions<KeyspaceResource> {
+extension FieldOptions<OptionalFields<KeyspaceResource>> {
     /// Nil if no option was given.
     var policy: KeyspacePolicy? {
         get throws { try resource(["name": ""]).policy }

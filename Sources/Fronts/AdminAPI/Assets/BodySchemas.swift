@@ -6,8 +6,14 @@ internal import MartletResources
 final class BodySchemas {
     /// The schemas that the document has a name for, as far as they have been met.
     private(set) var named: JSONValue = [
-        "QuotaName": ["enum": .strings(QuotaLimits.names(ofUser: false))]
+        "QuotaName": ["enum": .strings(QuotaLimits.names(ofUser: false))],
+        "ACL": ["x-operations": .object(BodySchemas.operationsByType)],
     ]
+
+    /// The operations that have an effect, from which the console builds its form.
+    private static let operationsByType = ACLRule.ResourceType.checked.map {
+        JSONValue.Member($0.rawValue, .strings($0.operations.map(\.rawValue)))
+    }
 
     /// The names in the document, by those in Swift.
     private var names: [String: String] = [:]

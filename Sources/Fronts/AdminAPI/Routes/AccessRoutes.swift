@@ -8,11 +8,6 @@ internal import MartletResources
 
 /// Users and ACLs.
 enum AccessRoutes {
-    private struct NewUser: Codable {
-        let name: String
-        let password: String
-    }
-
     private struct NewPassword: Codable { let password: String }
 
     private struct UserRow: Codable {
@@ -74,25 +69,24 @@ enum AccessRoutes {
         table.addList("users", by: \.name) { _, caller in
             try await caller.client.perform(ListUsersRequest()).map(UserRow.init)
         }
-        table.add(.post, "users", takes: NewUser.self) { request, caller in
-            let user = try await request.body(NewUser.self)
-            try await caller.setUser(user.name, password: user.password, isNew: true)
-            return try .created(user.name)
-        }
+        table.addChanges(of: UserResource.self)
         table.add(.patch, "users/{name}", takes: NewPassword.self) { request, caller in
             let (name, body) = try await (request.path(), request.body(NewPassword.self))
             try await caller.setUser(name, password: body.password, isNew: false)
             return .done
         }
-        table.add(.delete, "users/{name}", query: Consent.parameters) { request, caller in
-            let deletion = DeleteUserRequest(name: try request.path())
-            if try Consent(request).isDryRun {
-                try await caller.client.perform(DryRun(deletion))
-                let own = try await caller.client.perform(DescribeTenantRequest(name: ""))
-                return try .plan(LossPlan(deletingUser: deletion.name, callerTenant: own))
-            }
-            try await caller.client.perform(deletion)
-            return .done
-        }
+    }
+}
+
+extension UserResource: ServedResource {
+    func create(with client: NodeClient, as caller: Caller) async throws {
+        try await caller.setUser(name, password: password ?? initialPassword ?? "", isNew: true)
+    }
+
+    static func deletion(of name: String) -> DeleteUserRequest { DeleteUserRequest(name: name) }
+
+    static func plan(deleting name: String, as caller: Caller) async throws -> LossPlan {
+        let own = try await caller.client.perform(DescribeTenantRequest(name: ""))
+        return LossPlan(deletingUser: name, callerTenant: own)
     }
 }

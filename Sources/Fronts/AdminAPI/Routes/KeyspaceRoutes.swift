@@ -45,27 +45,24 @@ enum KeyspaceRoutes {
             let (keyspaces, page) = paging.select(all, by: \.name)
             return try await page.with(caller.node.summaries(of: keyspaces).map(Row.init))
         }
-        table.add(.post, "keyspaces", takes: KeyspaceResource.self) { request, caller in
-            let keyspace = try await request.body(KeyspaceResource.self)
-            try keyspace.validatePolicy()
-            try await caller.client.perform(CreateKeyspace(keyspace.name, policy: keyspace.policy))
-            return try .created(keyspace.name)
-        }
-        table.add(.delete, "keyspaces/{name}", query: Consent.parameters) { request, caller in
-            let drop = DropKeyspaceRequest(name: try request.path())
-            let consent = try Consent(request)
-            // Only a system keyspace's plan can have a risk.
-            if consent.isDryRun || KeyspaceName.isSystem(TenantName.localName(of: drop.name)) {
-                try await caller.client.perform(DryRun(drop))
-                var plan = try await LossPlan.dropping(
-                    keyspace: drop.name,
-                    caller.recoverability(),
-                    among: caller.client.perform(ListKeyspacesRequest()).map(\.name)
-                )
-                guard try consent.approve(&plan) else { return try .plan(plan) }
-            }
-            try await caller.client.perform(drop)
-            return .done
-        }
+        table.addChanges(of: KeyspaceResource.self)
+    }
+}
+
+extension KeyspaceResource: ServedResource {
+    func create(with client: NodeClient, as caller: Caller) async throws {
+        try validatePolicy()
+        try await client.perform(CreateKeyspace(name, policy: policy))
+    }
+
+    static func deletion(of name: String) -> DropKeyspaceRequest { DropKeyspaceRequest(name: name) }
+
+    static func plan(deleting name: String, as caller: Caller) async throws -> LossPlan {
+        let listed = try await caller.client.perform(ListKeyspacesRequest()).map(\.name)
+        return try await .dropping(keyspace: name, caller.recoverability(), among: listed)
+    }
+
+    static func isRisky(deleting name: String) -> Bool {
+        KeyspaceName.isSystem(TenantName.localName(of: name))
     }
 }

@@ -7,26 +7,36 @@ internal import MartletResources
 
 /// Tenants and their quotas.
 enum TenantRoutes {
-    private struct NewTenant: Codable {
-        let name: String
+    /// A tenant without its resources, which only `apply` takes.
+    private struct NewTenant: ServedResource {
+        static let collection = "tenants"
+
+        var name: String
         let admins: [String]?
         let regions: [String]?
         let quotas: QuotaLimits?
+
+        func create(with client: NodeClient, as caller: Caller) async throws {
+            var tenant = TenantResource()
+            (tenant.admins, tenant.regions, tenant.quotas) = (admins, regions, quotas)
+            try await client.create(tenant, named: name)
+        }
+
+        static func deletion(of name: String) -> DeleteTenantRequest {
+            DeleteTenantRequest(name: name)
+        }
+
+        static func plan(deleting name: String, as caller: Caller) async throws -> LossPlan {
+            let tenant = try await caller.client.perform(DescribeTenantRequest(name: name))
+            return try await LossPlan(deleting: tenant, caller.recoverability())
+        }
     }
 
     static func add(to table: inout RouteTable) {
         table.addList("tenants", by: \.name) { _, caller in
             try await caller.client.perform(ListTenantsRequest()).map(TenantDetails.init)
         }
-        table.add(.post, "tenants", takes: NewTenant.self) { request, caller in
-            let body = try await request.body(NewTenant.self)
-            var tenant = TenantResource()
-            (tenant.admins, tenant.regions, tenant.quotas) = (
-                body.admins, body.regions, body.quotas
-            )
-            try await caller.client.create(tenant, named: body.name)
-            return try .created(body.name)
-        }
+        table.addChanges(of: NewTenant.self)
         table.addRead("tenants/{name}") { request, caller in
             TenantDetails(
                 try await caller.client.perform(DescribeTenantRequest(name: request.path()))
@@ -46,17 +56,6 @@ enum TenantRoutes {
             guard isDryRun else { return try .json(TenantDetails(tenant)) }
             let suspends = body.suspended == true
             return try .plan(LossPlan(updating: tenant, admins: body.admins, suspends: suspends))
-        }
-        table.add(.delete, "tenants/{name}", query: Consent.parameters) { request, caller in
-            let deletion = DeleteTenantRequest(name: try request.path())
-            if try Consent(request).isDryRun {
-                try await caller.client.perform(DryRun(deletion))
-                let description = DescribeTenantRequest(name: deletion.name)
-                let tenant = try await caller.client.perform(description)
-                return try .plan(LossPlan(deleting: tenant, await caller.recoverability()))
-            }
-            try await caller.client.perform(deletion)
-            return .done
         }
         table.add(.patch, "tenants/{name}/quotas", query: ["user"], returns: TenantDetails.self) {
             request,

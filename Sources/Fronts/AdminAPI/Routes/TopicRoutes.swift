@@ -29,14 +29,7 @@ enum TopicRoutes {
             let (names, page) = paging.select(all) { $0 }
             return try await client.withStreams { page.with(try await rows(of: names, $0)) }
         }
-        table.add(.post, "topics", query: ["tenant"], takes: TopicResource.self) {
-            request,
-            caller in
-            let topic = try await request.body(TopicResource.self)
-            try topic.validate()
-            try await caller.client(forTopicsOf: request["tenant"]).create(topic)
-            return try .created(topic.name)
-        }
+        table.addChanges(of: TopicResource.self)
         table.addRead("topics/{name}", query: ["tenant"]) { request, caller in
             let client = try await caller.client(forTopicsOf: request["tenant"])
             return try await client.withStreams { try await TopicView(request.topic, $0, client) }
@@ -65,17 +58,6 @@ enum TopicRoutes {
             try await client.update(change)
             return .done
         }
-        let query = Consent.parameters + ["tenant"]
-        table.add(.delete, "topics/{name}", query: query) { request, caller in
-            let client = try await caller.client(forTopicsOf: request["tenant"])
-            let deletion = DeleteTopic(ByteSlice(try request.topic))
-            if try Consent(request).isDryRun {
-                try await client.perform(DryRun(deletion))
-                return try .plan(.deleting(topic: request.topic, await caller.recoverability()))
-            }
-            try await client.perform(deletion)
-            return .done
-        }
     }
 
     /// Offsets are known only to the partitions' leaders, which the Kafka client asks.
@@ -96,17 +78,30 @@ enum TopicRoutes {
     }
 }
 
-extension APIRequest {
-    /// The topic in the path; a name that no topic can have is not passed on.
-    var topic: String {
-        get throws(APIError) {
-            let name = try path()
-            guard TopicResource.isValid(name: name) else {
-                throw APIError(.notFound, "there is no topic '\(name)'")
-            }
-            return name
-        }
+extension TopicResource: ServedResource {
+    func create(with client: NodeClient, as caller: Caller) async throws {
+        try validate()
+        try await client.create(self)
     }
+
+    static func deletion(of name: String) throws -> DeleteTopic {
+        DeleteTopic(ByteSlice(try possible(name)))
+    }
+
+    static func plan(deleting name: String, as caller: Caller) async throws -> LossPlan {
+        try await .deleting(topic: name, caller.recoverability())
+    }
+
+    /// A name that no topic can have is not passed on.
+    fileprivate static func possible(_ name: String) throws(APIError) -> String {
+        guard isValid(name: name) else { throw APIError(.notFound, "there is no topic '\(name)'") }
+        return name
+    }
+}
+
+extension APIRequest {
+    /// The topic in the path.
+    var topic: String { get throws(APIError) { try TopicResource.possible(path()) } }
 }
 
 private struct TopicRow: Codable {

@@ -53,11 +53,13 @@ extension DeclaredResource {
         }
     }
 
+    var rangeProblem: String? { Self.rangeProblem(in: values) }
+
     /// Describes the first number that its field does not allow.
-    var rangeProblem: String? {
-        for field in Self.fields {
+    public static func rangeProblem(in values: [String: JSONValue]) -> String? {
+        for field in fields {
             guard case .integer(let range, let only) = field.kind,
-                let number = self[field]?.integer,
+                let number = values[field.name]?.integer,
                 !(only?.contains(number) ?? range.contains(number))
             else { continue }
             let allowed = only?.map { "\($0)" }.joined(separator: " or ")
@@ -67,3 +69,14 @@ extension DeclaredResource {
         return nil
     }
 }
+
+/// A resource that the admin API creates with `POST COLLECTION`, and deletes with `DELETE COLLECTION/NAME`.
+public protocol CollectedResource: Codable, Sendable {
+    static var collection: String { get }
+
+    /// Whether a cluster admin selects another tenant's by the parameter `tenant`, and not as `TENANT/NAME`.
+    static var takesTenant: Bool { get }
+    var name: String { get set }
+}
+
+extension CollectedResource { public static var takesTenant: Bool { false } }

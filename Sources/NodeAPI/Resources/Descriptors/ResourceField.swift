@@ -37,15 +37,40 @@ public struct ResourceField: Sendable {
             /// Such as `30s`, for milliseconds.
             case duration
             case repeatedNames, repeatedUsers
+
+            /// Repeatable, for names that may contain commas.
+            case repeated
+
+            /// The file that has the value, which other local users could read in an argument.
+            case secretFile
+
+            /// The command gives the field a syntax of its own.
+            case custom
         }
 
         public var name: String?
+        public var short: Character?
+        public var alias: String?
         public var help: String?
         public var valueName: String?
-        public var syntax = Syntax.plain
+        public var syntax: Syntax
 
         /// Whether `--unset` takes it.
-        public var isClearable = false
+        public var isClearable: Bool
+
+        public init(
+            name: String? = nil,
+            short: Character? = nil,
+            alias: String? = nil,
+            help: String? = nil,
+            valueName: String? = nil,
+            syntax: Syntax = .plain,
+            isClearable: Bool = false
+        ) {
+            (self.name, self.short, self.alias) = (name, short, alias)
+            (self.help, self.valueName) = (help, valueName)
+            (self.syntax, self.isClearable) = (syntax, isClearable)
+        }
     }
 
     /// In snake case, as the admin API and Terraform spell it.
@@ -70,11 +95,13 @@ public struct ResourceField: Sendable {
     public let risk: String?
     public let flag: Flag
 
+    /// `default` is the number that the cluster chooses, which is added to the summary and the flag's help.
     public init(
         _ name: String,
         _ kind: Kind,
         _ presence: Presence,
         _ summary: String,
+        default usual: Int? = nil,
         example: String = "orders",
         isIdentity: Bool = false,
         isSensitive: Bool = false,
@@ -85,13 +112,19 @@ public struct ResourceField: Sendable {
         self.name = name
         self.kind = kind
         self.presence = presence
-        self.summary = summary
+        self.summary = summary + (usual.map { " Default: \($0)." } ?? "")
         self.example = example
         self.isIdentity = isIdentity
         self.isSensitive = isSensitive
         self.isWriteOnly = isWriteOnly
         self.risk = risk
-        self.flag = flag ?? Flag()
+        var flag = flag ?? Flag()
+        if let usual {
+            let duration = usual % 1_000 == 0 ? "\(usual / 1_000)s" : "\(usual)ms"
+            let text = flag.syntax == .duration ? duration : "\(usual)"
+            flag.help = "\(flag.help ?? summary) (default: \(text))"
+        }
+        self.flag = flag
     }
 
     /// The name in manifests and plans.
@@ -135,7 +168,7 @@ public struct ResourceField: Sendable {
             case .stringList, .stringSet: ["type": "array", "items": ["type": "string"]]
             case .stringMap: ["type": "object", "additionalProperties": ["type": "string"]]
             }
-        schema.fill(from: ["description": .string(summary)])
+        schema.fill(from: ["description": .string(summary), "writeOnly": isWriteOnly ? true : nil])
         return schema
     }
 }

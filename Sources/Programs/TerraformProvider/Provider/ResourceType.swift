@@ -56,6 +56,23 @@ protocol ResourceType: Sendable {
     func delete(_ state: Object, _ client: AdminClient) async throws -> Problem?
 }
 
+/// A type whose attributes and creation follow from a descriptor.
+protocol CollectedType: ResourceType {
+    associatedtype Resource: DeclaredResource, CollectedResource
+}
+
+extension CollectedType {
+    var attributes: [Attribute] { [.tenant] + Resource.fields + [.accept] }
+
+    func create(_ change: ResourceChange, _ client: AdminClient) async throws {
+        var object = change.planned
+        for field in Resource.fields where field.isWriteOnly {
+            object[field.name] = change.config[field.name]
+        }
+        try await client.create(Resource(object), in: object.tenant)
+    }
+}
+
 /// A creation or an update.
 struct ResourceChange: Sendable {
     /// Nil for a new resource, including one that replaces another.

@@ -2,13 +2,14 @@ import MartletAdminClient
 import MartletResources
 
 /// `martlet_keyspace`.
-struct KeyspaceType: ResourceType {
+struct KeyspaceType: CollectedType {
+    typealias Resource = KeyspaceResource
+
     private static let permanent = "default"
 
     let noun = "keyspace"
     let summary = "A keyspace of the etcd API, and its placement."
     let holdsData = true
-    let attributes: [Attribute] = [.tenant] + KeyspaceResource.fields + [.accept]
 
     func validate(_ config: Object) throws(Problem) {
         try Problem.check("replicas") { try KeyspaceResource(config).validatePolicy() }
@@ -33,10 +34,6 @@ struct KeyspaceType: ResourceType {
             keyspace.omitRegions(inheritedFrom: tenant?.regions ?? [])
         }
         return try keyspace.state()
-    }
-
-    func create(_ change: ResourceChange, _ client: AdminClient) async throws {
-        try await client.create(KeyspaceResource(change.planned), in: change.planned.tenant)
     }
 
     func update(

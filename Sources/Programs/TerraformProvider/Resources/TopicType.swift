@@ -2,14 +2,15 @@ import MartletAdminClient
 import MartletResources
 
 /// `martlet_topic`.
-struct TopicType: ResourceType {
+struct TopicType: CollectedType {
+    typealias Resource = TopicResource
+
     /// A mirror or a restore sets it to lock producers out, and removing it is up to them.
     private static let importSetting = "import.source"
 
     let noun = "topic"
     let summary = "A topic of the Kafka protocol."
     let holdsData = true
-    let attributes: [Attribute] = [.tenant] + TopicResource.fields + [.accept]
 
     func validate(_ config: Object) throws(Problem) {
         guard config["settings"].stringMap[TopicResource.replicasSetting] == nil else {
@@ -108,10 +109,6 @@ struct TopicType: ResourceType {
             )
         }
         return try topic.state()
-    }
-
-    func create(_ change: ResourceChange, _ client: AdminClient) async throws {
-        try await client.create(TopicResource(change.planned), in: change.planned.tenant)
     }
 
     func update(

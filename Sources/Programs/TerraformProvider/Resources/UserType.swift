@@ -4,7 +4,9 @@ import MartletResources
 /// `martlet_user`.
 ///
 /// The state has no password to compare, so each plan asks the cluster whether the configured one is set.
-struct UserType: ResourceType {
+struct UserType: CollectedType {
+    typealias Resource = UserResource
+
     private static let version = "password_version"
 
     let noun = "user"
@@ -55,10 +57,6 @@ struct UserType: ResourceType {
             return nil
         }
         return [Self.version: .integer(state[Self.version].integer ?? 1)]
-    }
-
-    func create(_ change: ResourceChange, _ client: AdminClient) async throws {
-        try await client.create(UserResource(change.config), in: change.planned.tenant)
     }
 
     func update(

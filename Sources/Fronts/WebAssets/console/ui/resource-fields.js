@@ -2,20 +2,21 @@
 
 import { api } from "../core/api.js";
 import { h } from "../core/dom.js";
-import { field, InputError, integerInput, integerValue, listValue, select, textInput } from "./fields.js";
+import {
+  field, fieldRow, InputError, integerInput, integerValue, listValue, select, textInput,
+} from "./fields.js";
 import { pairsInput } from "./pairs-input.js";
 
 /**
  * @param {string} schemaName
- * @param {Record<string, object | null>} [overrides] By field: a `label`, a `hint` and the control's
- *   attributes, or null to leave the field out.
+ * @param {Record<string, object | null>} [overrides] By field: a `label`, a `hint`, a menu's `choices`
+ *   and the control's attributes, or null to leave the field out.
  * @param {Record<string, unknown>} [current] The resource that is edited.
  * @returns {Promise<{elements: HTMLElement[], controls: Record<string, HTMLElement>, read: () => object}>}
  *   `read` returns the fields that are shown and differ from `current`.
  */
 export async function resourceFields(schemaName, overrides = {}, current = {}) {
-  const { schemas } = (await api.get("/openapi.json")).components;
-  const { properties, required = [] } = schemas[schemaName];
+  const { properties, required = [] } = await schemaOf(schemaName);
   const [elements, controls, readers] = [[], {}, {}];
   for (const [name, schema] of Object.entries(properties)) {
     if (overrides[name] === null) continue;
@@ -24,6 +25,12 @@ export async function resourceFields(schemaName, overrides = {}, current = {}) {
       const pairs = pairsInput(label, label.toLowerCase().replace(/s$/, ""));
       elements.push(pairs.element);
       readers[name] = () => readMap(pairs);
+      continue;
+    }
+    if (schema.writeOnly) {
+      const secret = secretInput(label);
+      elements.push(secret.element);
+      readers[name] = secret.read;
       continue;
     }
     const [control, read] = input(schema, { required: required.includes(name), ...attributes }) ?? [];
@@ -38,17 +45,32 @@ export async function resourceFields(schemaName, overrides = {}, current = {}) {
   return { elements, controls, read };
 }
 
+export const schemaOf = async (name) => (await api.get("/openapi.json")).components.schemas[name];
+
+/** A value that cannot be read back is typed twice. */
+function secretInput(label) {
+  const input = () => textInput({ type: "password", required: true, autocomplete: "new-password" });
+  const [first, second, noun] = [input(), input(), label.toLowerCase()];
+  return {
+    element: fieldRow(field(label, first), field(`Repeat ${noun}`, second)),
+    read() {
+      if (first.value !== second.value) throw new InputError(second, `The ${noun}s differ.`);
+      return first.value;
+    },
+  };
+}
+
 /** A control and the function that reads it; undefined for a field that holds other resources. */
-function input(schema, attributes) {
+function input(schema, { choices = schema.enum, ...attributes }) {
   const menu = (options) =>
     select([...(attributes.required ? [] : [["", "Default"]]), ...options.map(String)], attributes);
   if (schema.type === "boolean") return [menu(["no", "yes"]), ({ value }) => value === "yes"];
   if (schema.type === "integer") {
     const range = { min: schema.minimum, max: schema.maximum, placeholder: "Default" };
-    return [schema.enum ? menu(schema.enum) : integerInput({ ...range, ...attributes }), integerValue];
+    return [choices ? menu(choices) : integerInput({ ...range, ...attributes }), integerValue];
   }
   if (schema.type === "string") {
-    return [schema.enum ? menu(schema.enum) : textInput(attributes), ({ value }) => value.trim()];
+    return [choices ? menu(choices) : textInput(attributes), ({ value }) => value.trim()];
   }
   return schema.items?.type === "string" ? [textInput(attributes), listValue] : undefined;
 }

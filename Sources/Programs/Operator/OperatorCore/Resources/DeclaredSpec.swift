@@ -54,16 +54,16 @@ public struct DeclaredSpec<Resource: OperatedResource>: TenantScopedSpec {
             throw Outcome(.invalidSpec, "the keyspace 'default' cannot be deleted: use Retain")
         }
         var resource = TenantResource(name: tenant)
-        resource[keyPath: Resource.list] = [try Resource(spec: json, named: name)]
+        resource[keyPath: Resource.list] = [try Resource(spec: json, with: ["name": .string(name)])]
         return try resource.validated()
     }
 }
 
 extension DeclaredResource {
-    /// Reads the descriptor's fields from a spec, and ignores its others.
-    init(spec: JSONValue, named name: String) throws(Outcome) {
-        var values: [String: JSONValue] = ["name": .string(name)]
-        for field in Self.mutableFields {
+    /// Reads the descriptor's fields from a spec, except those that are `given`, and ignores its others.
+    init(spec: JSONValue, with given: [String: JSONValue]) throws(Outcome) {
+        var values = given
+        for field in Self.fields where given[field.name] == nil {
             let key = field.camelCaseName
             values[field.name] = spec[key]
             if case .stringMap = field.kind, let map = spec[key], map.members != nil {

@@ -42,15 +42,6 @@ extension CustomResource where Spec: TenantScopedSpec {
 }
 
 public struct UserSpec: TenantScopedSpec {
-    public struct ACL: Decodable, Sendable {
-        public var resourceType: ACLRule.ResourceType
-        public var resourceName: String?
-        public var operations: [ACLRule.Operation]
-        public var prefix: Bool?
-        public var deny: Bool?
-        public var host: String?
-    }
-
     /// It has no namespace, so a User can read only the Secrets beside it.
     public struct SecretKeyReference: Decodable, Sendable {
         public var name: String
@@ -65,7 +56,9 @@ public struct UserSpec: TenantScopedSpec {
     public var name: String?
     public var secretName: String?
     public var passwordFrom: SecretKeyReference?
-    public var acls: [ACL]?
+
+    /// Each has a list of `operations`, and the other fields of an `ACLRule` except its user.
+    public var acls: [JSONValue]?
     public var quotas: [String: JSONValue]?
     public var deletionPolicy: DeletionPolicy?
 
@@ -77,18 +70,18 @@ public struct UserSpec: TenantScopedSpec {
         var resource = TenantResource(name: tenant)
         resource.users = [UserResource(name: name)]
         resource.userQuotas = [name: try quotas?.limits() ?? [:]]
-        resource.acls = (acls ?? []).flatMap { acl in
-            acl.operations.map { operation in
-                var rule = ACLRule(
-                    user: name,
-                    operation: operation,
-                    resourceType: acl.resourceType,
-                    resourceName: acl.resourceName
+        var rules: [ACLRule] = []
+        for acl in acls ?? [] {
+            guard let operations = acl["operations"]?.elements else {
+                throw Outcome(.invalidSpec, "an ACL needs a list of operations")
+            }
+            for operation in operations {
+                rules.append(
+                    try ACLRule(spec: acl, with: ["user": .string(name), "operation": operation])
                 )
-                (rule.prefix, rule.deny, rule.host) = (acl.prefix, acl.deny, acl.host)
-                return rule
             }
         }
+        resource.acls = rules
         return try resource.validated()
     }
 }

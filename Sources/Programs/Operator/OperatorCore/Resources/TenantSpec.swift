@@ -42,7 +42,7 @@ public struct TenantSpec: ClusterScopedSpec {
                 "the tenant 'default' administers the cluster, so it cannot be given to a namespace"
             )
         }
-        var tenant = try TenantResource(spec: json, named: name)
+        var tenant = try TenantResource(spec: json, with: ["name": .string(name)])
         tenant.quotas = try quotas?.limits()
         return try tenant.validated()
     }

@@ -24,10 +24,7 @@ public struct UserCredentials: Sendable {
     /// By name and not by UID, so that a User that is created again finds its retained Secret.
     private var owner: String { user.metadata.name }
 
-    /// Returns 192 random bits in hexadecimal.
-    public static func generatePassword() -> String {
-        (0..<48).map { _ in String(Int.random(in: 0..<16), radix: 16) }.joined()
-    }
+    public static func generatePassword() -> String { UserResource.generatePassword() }
 
     /// Returns nil if a password must be generated.
     ///

@@ -3,28 +3,13 @@ import { fill, h } from "../../core/dom.js";
 import { plural } from "../../core/format.js";
 import { createButton, iconButton } from "../../ui/buttons.js";
 import { formDialog, planDialog } from "../../ui/dialog.js";
-import {
-  checkboxField, field, fieldRow, InputError, select, showField, textInput,
-} from "../../ui/fields.js";
+import { checkboxField, InputError, showField } from "../../ui/fields.js";
 import { badge, muted, pageHeader } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
+import { resourceFields, schemaOf } from "../../ui/resource-fields.js";
 import { emptyState } from "../../ui/states.js";
 import { column, controlsColumn } from "../../ui/table.js";
 import { selectedTenant, tenantFilter } from "./tenant-filter.js";
-
-const CONFIGS = ["describe-configs", "alter-configs"];
-// The operations that have an effect on each type of resource.
-const OPERATIONS = {
-  topic: ["read", "write", "create", "delete", "alter", "describe", ...CONFIGS],
-  group: ["read", "delete", "describe", ...CONFIGS],
-  keyspace: ["read", "write", "create", "delete", "alter", "describe"],
-  "transactional-id": ["write", "describe"],
-  subject: ["read", "write", "delete", "describe", ...CONFIGS],
-  "flag-set": ["read", "write", "delete", "describe"],
-  service: ["read", "write", "alter", "describe"],
-  "cache-key": ["read", "write", "alter", "describe"],
-  cluster: ["create", "alter", "describe", ...CONFIGS],
-};
 
 /** @param {import("../../core/router.js").Context} context */
 export function aclsPage(context) {
@@ -76,42 +61,32 @@ function removeACL(acl, tenant, list) {
   });
 }
 
-function addACL(tenant, update) {
-  const user = textInput({ required: true });
-  const permission = select(["Allow", "Deny"]);
-  const type = select(Object.keys(OPERATIONS), { onchange: showType });
-  const match = select([["", "The name is"], ["prefix", "The name starts with"]]);
-  const name = textInput({ required: true });
-  const host = textInput({ placeholder: "Any" });
+async function addACL(tenant, update) {
+  const operationsByType = (await schemaOf("ACL"))["x-operations"];
+  const { elements, controls, read } = await resourceFields("ACL", {
+    operation: null,
+    resource_type: { choices: Object.keys(operationsByType), hint: "", onchange: showType },
+    resource_name: { required: true, hint: "* means every name." },
+    prefix: { hint: "Whether it covers all names that start with the resource name." },
+    host: { label: "Client IP address", placeholder: "Any", hint: "" },
+  });
   const operations = h("div.checkboxes");
-  const fields = [
-    fieldRow(field("User", user, "* means every user."), field("Permission", permission)),
-    fieldRow(field("Resource type", type), field("Client IP address", host)),
-    fieldRow(field("Match", match), field("Resource name", name, "* means every name.")),
-    h("fieldset", h("legend", "Operations"), operations),
-  ];
 
   function showType() {
-    for (const control of [match, name]) showField(control, type.value !== "cluster");
-    fill(operations, ["all", ...OPERATIONS[type.value]].map((value) =>
+    const type = controls.resource_type.value;
+    for (const control of [controls.resource_name, controls.prefix]) showField(control, type !== "cluster");
+    fill(operations, operationsByType[type].map((value) =>
       checkboxField(value, h("input", { type: "checkbox", value }))));
   }
 
   async function submit() {
-    const add = Array.from(operations.querySelectorAll(":checked"), (checkbox) => ({
-      user: user.value.trim(),
-      deny: permission.value === "Deny",
-      operation: checkbox.value,
-      resource_type: type.value,
-      resource_name: name.disabled ? undefined : name.value.trim(),
-      prefix: !match.disabled && match.value === "prefix",
-      host: host.value.trim() || undefined,
-    }));
+    const add = Array.from(operations.querySelectorAll(":checked"), ({ value }) => ({ ...read(), operation: value }));
     if (!add.length) throw new InputError(operations.firstChild, "Choose an operation.");
     const { added } = await update({ add });
     return added ? `Added ${plural(added, "ACL")}` : "These ACLs exist already";
   }
 
   showType();
+  const fields = [...elements, h("fieldset", h("legend", "Operations"), operations)];
   formDialog({ title: tenant ? `Add ACL in ${tenant}` : "Add ACL", action: "Add", fields, submit });
 }

@@ -3,9 +3,9 @@ import { h } from "../../core/dom.js";
 import { href, path } from "../../core/url.js";
 import { createButton, iconButton } from "../../ui/buttons.js";
 import { formDialog, planDialog } from "../../ui/dialog.js";
-import { field, fieldRow, InputError, textInput } from "../../ui/fields.js";
 import { chips, pageHeader } from "../../ui/layout.js";
 import { pagedList } from "../../ui/list.js";
+import { resourceFields } from "../../ui/resource-fields.js";
 import { emptyState } from "../../ui/states.js";
 import { column, controlsColumn } from "../../ui/table.js";
 
@@ -37,42 +37,32 @@ function aclsLink(login) {
   return h("a", { href: target, "aria-label": `ACLs of ${login}` }, "ACLs");
 }
 
-function passwordInputs() {
-  const input = () => textInput({ type: "password", required: true, autocomplete: "new-password" });
-  const [first, second] = [input(), input()];
-  return {
-    element: fieldRow(field("Password", first), field("Repeat password", second)),
-    read() {
-      if (first.value !== second.value) throw new InputError(second, "The passwords differ.");
-      return first.value;
-    },
-  };
-}
-
-function createUser(session, onCreated) {
-  const name = textInput({ required: true });
-  const password = passwordInputs();
+async function createUser(session, onCreated) {
   const hint = session.cluster_admin && ["In a tenant, use ", h("code", "tenant/user"), "."];
+  const { elements, read } = await resourceFields("UserResource", {
+    name: { hint },
+    initial_password: null,
+  });
   formDialog({
     title: "Create user",
     action: "Create",
-    fields: [field("Name", name, hint), password.element],
+    fields: elements,
     async submit() {
-      const user = await api.post("/users", { name: name.value.trim(), password: password.read() });
+      const user = await api.post("/users", read());
       onCreated();
       return `Created user ${user.name}`;
     },
   });
 }
 
-function changePassword(name) {
-  const password = passwordInputs();
+async function changePassword(name) {
+  const { elements, read } = await resourceFields("NewPassword");
   formDialog({
     title: `Change the password of ${name}`,
     action: "Change password",
-    fields: [h("p", "This ends the user's sessions."), password.element],
+    fields: [h("p", "This ends the user's sessions."), ...elements],
     async submit() {
-      await api.patch(path`/users/${name}`, { password: password.read() });
+      await api.patch(path`/users/${name}`, read());
       return `Changed the password of ${name}`;
     },
   });

@@ -1,0 +1,150 @@
+"""`martlet user create --prefix`: the printed settings work as pasted, and only inside the prefix."""
+
+import json
+from contextlib import closing
+from types import SimpleNamespace
+
+import etcd3.etcdrpc as rpc
+import grpc
+import pytest
+import redis
+from confluent_kafka import Consumer, KafkaException, Producer
+
+from harness import create_topic, produce, wait_until
+from harness.cache import VALKEY_CLI, add_listeners
+from harness.etcd import etcd_program
+from harness.system import run
+from harness.tenants import Account, Tenants
+
+# Each of the formats has to escape some of these.
+AWKWARD = """a'b"c\\d $e@f/é"""
+
+
+@pytest.fixture(scope="module")
+def site(make_module_cluster):
+    cluster = make_module_cluster(1, secured=True, start=False)
+    add_listeners(cluster.nodes[0])
+    site = Tenants(cluster)
+    site.acme = site.create_tenant("acme")
+    return site
+
+
+def create(admin, login, *flags, **options):
+    return admin.cli("user", "create", login, "--prefix", "shop-", "--iterations", "4096", *flags, **options)
+
+
+@pytest.fixture(scope="module", params=["shop", "acme/shop"])
+def app(request, site):
+    """The printed sections by their titles; the tenant's application has a password that needs escapes."""
+    supplied = ["--new-password-file", "/dev/stdin"] if "/" in request.param else []
+    printed = create(site.root, request.param, *supplied, input=AWKWARD).stdout
+    parts = [part.strip().split("\n", 1) for part in printed.split("\n\n")[1:]]
+    return SimpleNamespace(
+        sections={title[2:]: text for title, text in parts}, admin=site.acme if supplied else site.root
+    )
+
+
+def shell(script):
+    etcdctl = f'etcdctl() {{ {etcd_program("etcdctl")} --command-timeout=30s --dial-timeout=30s "$@"; }}'
+    done = run("sh", "-c", f"{etcdctl}\n{script}", check=False)
+    return done.stdout + done.stderr
+
+
+def test_etcdctl(app):
+    def etcdctl(words):
+        return shell(f"{app.sections['etcdctl']}\netcdctl {words}")
+
+    foreign = app.admin.etcdctl("lease", "grant", "600").stdout.split()[1]
+    app.admin.etcdctl("put", "other", "secret", "--lease", foreign)
+    own = etcdctl("lease grant 600").split()[1]
+    assert etcdctl(f"put shop-a 1 --lease {own}") == "OK\n"
+    assert etcdctl("get --prefix shop-") == "shop-a\n1\n"
+    assert etcdctl("lock shop-lock echo held") == "held\n"
+    assert "keepalived" in etcdctl(f"lease keep-alive --once {own}")
+    assert "revoked" in etcdctl(f"lease revoke {own}")
+    for words in (
+        "put shop 1", "get other", "get --from-key shop-", "get shop- shop/", "del --prefix shop",
+        "txn <<E\nvalue(\"other\") = \"x\"\n\nget shop-a\n\n\nE", "txn <<E\n\nget shop-a\n\ndel other\n\nE",
+        "watch other", "lock other true", "elect other me", "compact 1", "lease list", "user list",
+        f"put shop-b 1 --lease {foreign}", f"lease revoke {foreign}", f"lease timetolive --keys {foreign}",
+    ):  # fmt: skip
+        assert "permission denied" in etcdctl(words), words
+    assert app.admin.etcdctl("get", "other").stdout == "other\nsecret\n"
+
+
+def test_librdkafka(app):
+    config = dict(line.split("=", 1) for line in app.sections["Kafka, librdkafka"].splitlines())
+    client = SimpleNamespace(kafka_config=lambda extra=None: config | (extra or {}))
+    create_topic(client, "shop-orders")
+    producer = Producer(config | {"transactional.id": "shop-tx"})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    producer.produce("shop-orders", b"one")
+    producer.commit_transaction(60)
+
+    def first_message(group):
+        with closing(Consumer(config | {"group.id": group, "auto.offset.reset": "earliest"})) as consumer:
+            consumer.subscribe(["shop-orders"])
+            return consumer.poll(60)
+
+    assert first_message("shop-billing").value() == b"one"
+    assert first_message("other").error().name() == "GROUP_AUTHORIZATION_FAILED"
+    create_topic(app.admin, "theirs")
+    with pytest.raises(KafkaException, match="TOPIC_AUTHORIZATION_FAILED"):
+        produce(client, "theirs", [b"one"], {"enable.idempotence": False})
+    with pytest.raises(KafkaException, match="TRANSACTIONAL_ID_AUTHORIZATION_FAILED"):
+        Producer(config | {"transactional.id": "other"}).init_transactions(60)
+
+
+def test_java(app, java, tmp_path):
+    (tmp_path / "client.properties").write_text(app.sections["Kafka, Java client"])
+    java.run("ApplicationLogin", tmp_path / "client.properties", "shop")
+
+
+def test_redis(app, site):
+    command, url = app.sections["Redis: a command and a URL"].splitlines()
+    command = command.replace(" redis-cli ", f" {VALKEY_CLI or 'redis-cli'} ")
+    wait_until(lambda: shell(f"{command} set shop-a 1") == "OK\n", "the cache")
+    with redis.from_url(url, ssl_ca_certs=site.cluster.ca.cert) as client:
+        assert (client.get("shop-a"), client.publish("shop-news", "x")) == (b"1", 0)
+        for words in (("GET", "other"), ("PUBLISH", "other", "x"), ("FLUSHALL",)):
+            with pytest.raises(redis.exceptions.NoPermissionError):
+                client.execute_command(*words)
+
+
+def test_a_second_run_adds_access_and_keeps_the_password(site):
+    first = json.loads(create(site.acme, "again", "-o", "json").stdout)
+    assert (first["user"], first["created"]) == ("acme/again", True)
+    assert first["kafka_librdkafka"]["sasl.password"] == first["password"]
+    second = json.loads(create(site.root, "acme/again", "--prefix", "/shop/", "-o", "json").stdout)
+    assert (second["created"], second["password"]) == (False, None)
+    supplied = ["--new-password-file", "/dev/stdin", "--prefix", "late"]
+    assert "another password" in create(site.acme, "again", *supplied, input="wrong", check=False).stderr
+    assert "late" not in site.acme.cli("acl", "list").stdout
+    assert first["password"] in create(site.acme, "again", *supplied, input=first["password"]).stdout
+    Account(site.cluster, "acme/again", first["password"]).etcdctl("put", "/shop/a", "1")
+
+
+def test_a_watch_ends_when_its_prefix_is_withdrawn(site):
+    password = json.loads(create(site.root, "watcher", "--prefix", "kept", "-o", "json").stdout)["password"]
+    client = Account(site.cluster, "watcher", password).etcd()
+    create_request = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"shop-w"))
+    responses = client.watch.Watch(iter([create_request]))
+    assert next(responses).created
+    site.root.etcdctl("put", "shop-w", "1")
+    assert next(responses).events[0].kv.value == b"1"
+    site.root.cli("acl", "remove", "--allow", "watcher", "--keyspace", "default:shop-", "--prefix")
+    site.root.etcdctl("put", "shop-w", "2")
+    with pytest.raises(grpc.RpcError):
+        next(responses)
+
+
+@pytest.mark.parametrize("words", [["*", "--prefix", "a"], ["a", "--prefix", ""], ["a", "--prefix", "a*"]])
+def test_names_that_would_grant_too_much_or_nothing_are_rejected(site, words):
+    assert site.root.cli("user", "create", *words, check=False).returncode == 64
+
+
+@pytest.mark.parametrize("flags", [["--deny", "a", "--prefix"], ["--allow", "a"]])
+def test_a_rule_for_keys_must_allow_a_prefix(site, flags):
+    done = site.root.cli("acl", "add", *flags, "--keyspace", "default:a", "--operation", "read", check=False)
+    assert "KEYSPACE:PREFIX" in done.stderr
