@@ -34,7 +34,7 @@ COPY Packaging/martlet-pod /usr/local/bin/martlet-pod
 USER 10001:10001
 WORKDIR /var/lib/martlet
 VOLUME /var/lib/martlet
-# etcd clients, other nodes, Redis clients, health and metrics, Kafka clients.
-EXPOSE 2379 2380 6379 8080 9092
+# etcd clients, other nodes, Redis clients, health and metrics, the console, Kafka clients.
+EXPOSE 2379 2380 6379 8080 8443 9092
 ENTRYPOINT ["/usr/local/bin/martlet"]
 CMD ["start", "--config", "/etc/martlet/martlet.yaml"]

@@ -10,18 +10,24 @@ import re
 import shlex
 import shutil
 import sys
+import tempfile
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 
 from harness import MARTLET, ROOT, Process, run, wait_until
 from harness.installation import ScratchRoot
+from harness.kube.container import Container
+from harness.kube.images import MARTLET_IMAGE, martlet_images
 from harness.network import Network
 
 DOCKERFILE = (ROOT / "Dockerfile").read_text().replace("\\\n", " ")
 FINAL_STAGE = [line.split(maxsplit=1) for line in DOCKERFILE.split("\nFROM ")[-1].splitlines()[1:] if line]
 IMAGE = dict(FINAL_STAGE)
 MARKER_FOLDER = re.search(r"install -d -m 1777 (\S+)", DOCKERFILE)[1]
+UID, GID = map(int, IMAGE["USER"].split(":"))
+NODES = ["n1", "n2", "n3"]
 SUBNET = "192.0.2"
 
 
@@ -30,9 +36,9 @@ def tool(name):
     return shutil.which(name, path=path) or pytest.skip(f"{name} is not installed: see `make setup`")
 
 
-@pytest.fixture(scope="module")
-def services():
-    done = run(tool("docker-compose"), "--file", ROOT / "compose.yaml", "config", "--format", "json")
+def compose_services(**variables):
+    words = tool("docker-compose"), "--file", ROOT / "compose.yaml", "config", "--format", "json"
+    done = run(*words, env=variables)
     assert done.stderr == ""
     return json.loads(done.stdout)["services"]
 
@@ -74,8 +80,34 @@ class Engine(ExitStack):
             self._nat("OUTPUT", *match, "-j", "DNAT", "--to", f"{address}:{target}")
         return network
 
-    def start(self, name, ports, arguments, environment=None):
-        """Run the image's entry point as the image's user. Returns the container's network."""
+    def volume(self, name):
+        path = self.folder / "volumes" / name
+        path.mkdir(parents=True, exist_ok=True)
+        shutil.chown(path, UID, GID)
+        return path
+
+    def run_to_completion(self, service):
+        """Run a service that needs the image's shell. It has no network."""
+        folder = Path(tempfile.mkdtemp(dir=self.folder))
+        mounts = {v["target"]: (self.volume(v["source"]), v.get("read_only")) for v in service["volumes"]}
+        command = ["env", f"--chdir={IMAGE['WORKDIR']}", *service["entrypoint"], *service["command"]]
+        image, security = martlet_images(folder)[MARTLET_IMAGE], {"readOnlyRootFilesystem": True}
+        log = folder / "log"
+        with Network(folder / "network.log") as network:
+            job = Container(
+                folder, image, command, service["environment"], mounts, security, network, "job", log
+            )
+            wait_until(lambda: job.exit_code is not None, "the service to end")
+        assert job.exit_code == 0, log.read_text()
+
+    def martlet(self, name, arguments):
+        """The command that runs the image's entry point in a container, as the image's user."""
+        return self.roots[name].command(
+            json.loads(IMAGE["ENTRYPOINT"]) + arguments, UID, GID, IMAGE["WORKDIR"]
+        )
+
+    def start(self, name, ports, arguments, environment=None, volumes=()):
+        """Start a container, and return its network."""
         root = ScratchRoot(self.folder / name)
         root.copy_in(self.hosts, "/etc/hosts")
         for instruction, operands in FINAL_STAGE:
@@ -83,14 +115,16 @@ class Engine(ExitStack):
                 *flags, source, target = shlex.split(operands)
                 if source.endswith("/bin/martlet") or not flags:
                     root.copy_in(MARTLET if flags else ROOT / source, target)
-        uid, gid = map(int, IMAGE["USER"].split(":"))
-        assert uid != 0 and gid != 0
-        root.make_state_directory(IMAGE["VOLUME"], uid, gid)
-        root.make_state_directory(MARKER_FOLDER, uid, gid)
+        assert UID != 0 and GID != 0
+        root.make_state_directory(IMAGE["VOLUME"], UID, GID)
         self.roots[name] = root
-        command = root.command(json.loads(IMAGE["ENTRYPOINT"]) + arguments, uid, gid, IMAGE["WORKDIR"])
         network = self.attach(name, ports)
-        node = Process(network.command(*command), self.folder / f"{name}.log", environment)
+        for volume in volumes:
+            options = f"bind,X-mount.mkdir,{'ro' if volume.get('read_only') else 'rw'}"
+            network.run("mount", "-o", options, self.volume(volume["source"]), root / volume["target"])
+        node = Process(
+            network.command(*self.martlet(name, arguments)), self.folder / f"{name}.log", environment
+        )
         self.nodes[name] = self.enter_context(node)
         return network
 
@@ -137,62 +171,84 @@ def documented_addresses(protocol):
 
 
 def start_services(engine, services):
-    networks = {}
-    for name, service in services.items():
-        assert [volume["target"] for volume in service["volumes"]] == [IMAGE["VOLUME"], MARKER_FOLDER]
+    engine.start_bridge()
+    engine.run_to_completion(services["setup"])
+    nodes, networks = {name: services[name] for name in NODES}, {}
+    for name, service in nodes.items():
+        assert [volume["target"] for volume in service["volumes"]][:2] == [IMAGE["VOLUME"], MARKER_FOLDER]
         assert {port["host_ip"] for port in service["ports"]} == {"127.0.0.1"}
         ports = [(port["published"], port["target"]) for port in service["ports"]]
-        networks[name] = engine.start(name, ports, service["command"], service["environment"])
-    for name, service in services.items():
+        networks[name] = engine.start(
+            name, ports, service["command"], service["environment"], service["volumes"]
+        )
+    for name, service in nodes.items():
         engine.wait_for(name, networks[name], *service["healthcheck"]["test"][1:])
-        assert (engine.roots[name] / f"{MARKER_FOLDER}/started").exists()
-    # As with `docker compose exec`, the client sees the server's variables.
+        assert (engine.volume(f"{name}-marker") / "started").exists()
+    # As with `docker compose exec`, the client sees the server's variables and volumes.
     variables = [f"{name}={value}" for name, value in services["n1"]["environment"].items()]
-    engine.wait_for("n1", networks["n1"], "env", *variables, MARTLET, "cluster", "status")
+    for words in (["cluster", "status"], ["topic", "create", "orders", "--partitions=3"]):
+        engine.wait_for("n1", networks["n1"], "env", *variables, *engine.martlet("n1", words))
 
 
-def test_compose_cluster_serves_clients_inside_and_outside(services, tmp_path):
-    with Engine(tmp_path, [*services, "client"]) as engine:
-        engine.start_bridge()
-        start_services(engine, services)
+def test_compose_cluster_is_secured_and_serves_clients_inside_and_outside(tmp_path):
+    with Engine(tmp_path, [*NODES, "client"]) as engine:
+        start_services(engine, compose_services())
+        ca = engine.volume("cluster") / "client-ca.pem"
+        password = (engine.volume("cluster") / "admin.txt").read_text().strip()
+        as_etcd_user = f"--cacert={ca}", f"--user=admin:{password}"
+        as_kafka_user = ["-Xsecurity.protocol=SASL_SSL", f"-Xssl.ca.location={ca}", "-Xsasl.username=admin"]
+        as_kafka_user += ["-Xsasl.mechanism=SCRAM-SHA-256", f"-Xsasl.password={password}"]
         networks = engine.attach("client"), engine.host
-        sides = list(zip(networks, *map(documented_addresses, ("etcd", "Kafka", "HTTP")), strict=True))
+        protocols = "etcd", "Kafka", "Redis", "HTTP", "Console"
+        sides = list(zip(networks, *map(documented_addresses, protocols), strict=True))
 
-        for network, etcd, kafka, http in sides:
+        for side, (network, etcd, kafka, redis, http, console) in enumerate(sides):
             for address in http.split(","):
                 network.run("curl", "--fail", f"http://{address}/livez")
+            for address in console.split(","):
+                network.run("curl", "--fail", "--cacert", ca, f"https://{address}/")
+            for address in redis.split(","):
+                get = "redis-cli", "--cacert", ca, "-u"
+                assert "NOAUTH" in network.run(*get, f"rediss://{address}", "get", "k").stdout
+                assert network.run(*get, f"rediss://admin:{password}@{address}", "ping").stdout == "PONG\n"
 
             def advertised(network=network, etcd=etcd, kafka=kafka):
-                members = json.loads(network.etcdctl(etcd, "member", "list", "-w", "json"))["members"]
-                urls = {
-                    url.removeprefix("http://") for member in members for url in member.get("clientURLs", [])
-                }
-                brokers = {
-                    broker["name"] for broker in json.loads(network.kcat(kafka, "-L", "-J"))["brokers"]
-                }
-                assert urls >= set(etcd.split(",")) and brokers == set(kafka.split(",")), (urls, brokers)
+                members = json.loads(network.etcdctl(etcd, *as_etcd_user, "member", "list", "-w", "json"))
+                urls = {url for member in members["members"] for url in member.get("clientURLs", [])}
+                assert urls >= {f"https://{address}" for address in etcd.split(",")}
+                brokers = json.loads(network.kcat(kafka, *as_kafka_user, "-L", "-J"))["brokers"]
+                assert {broker["name"] for broker in brokers} == set(kafka.split(","))
                 return True
 
             wait_until(advertised, "all nodes to be advertised", ignore=AssertionError)
-
-        engine.host.run(MARTLET, "topic", "create", "orders", "--partitions=3", "--endpoints", sides[1][2])
-        for side, (network, etcd, kafka, _) in enumerate(sides):
-            network.etcdctl(etcd, "put", f"side-{side}", "ok")
+            anonymous = network.run(
+                MARTLET, "kv", "get", "k", "--endpoints", etcd, "--cacert", ca, check=False
+            )
+            assert anonymous.returncode == 77, anonymous.stderr
+            network.etcdctl(etcd, *as_etcd_user, "put", f"side-{side}", "ok")
             for partition in range(3):
-                network.kcat(kafka, "-P", "-t", "orders", "-p", partition, input=f"{side}-{partition}\n")
-
-        for network, addresses in zip(networks, documented_addresses("Redis"), strict=True):
-            for address in addresses.split(","):
-                assert network.run("redis-cli", "-u", f"redis://{address}", "ping").stdout == "PONG\n"
+                words = "-P", "-t", "orders", "-p", partition
+                network.kcat(kafka, *as_kafka_user, *words, input=f"{side}-{partition}\n")
 
         assert engine.nodes["n1"].stop() == 0
         records = [f"{side}-{partition}" for side in range(2) for partition in range(3)]
-        for network, etcd, kafka, _ in sides:
-            survivors = etcd.split(",", 1)[1]
-            assert network.etcdctl(survivors, "get", "--prefix", "side").split() == [
-                "side-0",
-                "ok",
-                "side-1",
-                "ok",
-            ]
-            assert sorted(network.kcat(kafka, "-C", "-t", "orders", "-e").split()) == records
+        for network, etcd, kafka, *_ in sides:
+            keys = network.etcdctl(etcd.split(",", 1)[1], *as_etcd_user, "get", "--prefix", "side")
+            assert keys.split() == ["side-0", "ok", "side-1", "ok"]
+            assert sorted(network.kcat(kafka, *as_kafka_user, "-C", "-t", "orders", "-e").split()) == records
+
+        files = {file: file.read_bytes() for file in engine.volume("cluster").iterdir()}
+        engine.run_to_completion(compose_services(CLUSTER_SECURITY="none")["setup"])
+        assert files == {file: file.read_bytes() for file in engine.volume("cluster").iterdir()}
+
+
+def test_a_compose_cluster_that_was_founded_open_stays_open(tmp_path):
+    with Engine(tmp_path, NODES) as engine:
+        start_services(engine, compose_services(CLUSTER_SECURITY="none"))
+        assert engine.host.etcdctl(documented_addresses("etcd")[1], "put", "hello", "world") == "OK\n"
+        # The Compose file of 0.2.0 had no such volume.
+        settings = engine.volume("cluster") / "martlet.yaml"
+        before = settings.read_text()
+        settings.unlink()
+        engine.run_to_completion(compose_services()["setup"])
+        assert list(settings.parent.iterdir()) == [settings] and settings.read_text() == before
