@@ -31,16 +31,16 @@ config:
 # Must be true to turn off tls or auth.
 allowInsecure: false
 
-# TLS for clients, and mutual TLS between nodes. By default the chart creates two CAs and two certificates.
-# That needs `lookup`, so with Argo CD or `helm template`, use cert-manager or existing Secrets.
+# TLS for clients, and mutual TLS between nodes. By default the chart creates two CAs, with which the nodes
+# issue and renew their own certificates. With Argo CD or `helm template`, set existingCASecret instead.
 tls:
   # Cannot be changed after the installation.
   enabled: true
   # Further names in the server certificate.
   extraDNSNames: []
-  # How long the chart's own certificates are valid. An upgrade renews them in the last third of that time.
-  days: 1825
-  # Secrets with the keys tls.crt, tls.key and ca.crt. Give both or neither.
+  # A Secret with the four files of `martlet certs init`.
+  existingCASecret: ""
+  # Your own certificates: Secrets with the keys tls.crt, tls.key and ca.crt. Give both or neither.
   existingSecret: ""
   existingPeerSecret: ""
   certManager:

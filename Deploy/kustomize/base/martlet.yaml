@@ -161,6 +161,8 @@ spec:
                   name: martlet-founders
                   key: POD_FOUNDERS
                   optional: true
+            - name: POD_CERT_HOSTS
+              value: "martlet martlet.$(POD_NAMESPACE) martlet.$(POD_NAMESPACE).svc martlet.$(POD_NAMESPACE).svc.cluster.local"
             - name: POD_DRAIN_SECONDS
               value: "45"
             - name: MARTLET_RACK
@@ -208,6 +210,7 @@ spec:
             - {name: admin, mountPath: /etc/martlet/admin, readOnly: true}
             - {name: peer-tls, mountPath: /etc/martlet/peer-tls, readOnly: true}
             - {name: tls, mountPath: /etc/martlet/tls, readOnly: true}
+            - {name: ca, mountPath: /etc/martlet/ca, readOnly: true}
       volumes:
         - name: run
           emptyDir: {sizeLimit: 1Mi}
@@ -219,10 +222,17 @@ spec:
           secret:
             secretName: martlet-peer-tls
             defaultMode: 288 # 0440
+            optional: true
         - name: tls
           secret:
             secretName: martlet-tls
             defaultMode: 288 # 0440
+            optional: true
+        - name: ca
+          projected:
+            defaultMode: 288
+            sources:
+              - secret: {name: martlet-ca, optional: true}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

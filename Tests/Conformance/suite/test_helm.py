@@ -39,6 +39,7 @@ def pod_template(objects):
         ("allowInsecure=true,auth.enabled=false,external.enabled=true", "external access needs tls and auth"),
         ("external.enabled=true", "external.domain is empty"),
         ("tls.existingSecret=mine", "set both tls.existingSecret and tls.existingPeerSecret"),
+        ("tls.existingCASecret=mine,tls.certManager.enabled=true", "set only one of"),
         ("auth.clientCASecret=martlet-peer-tls", "every client could act as a node"),
         ("resources.limits.memory=null", "resources.limits.memory is missing"),
         ("config.kafka-auth=none", "config.kafka-auth is set by the chart"),
@@ -167,6 +168,19 @@ def test_with_cert_manager_the_output_is_reproducible_and_peers_have_their_own_c
     assert mounted == {server["secretName"], peer["secretName"], "admin"}
 
 
+def test_without_lookup_a_second_run_cannot_replace_a_secret():
+    secrets = [item for (kind, _), item in render().items() if kind == "Secret"]
+    assert len(secrets) == 5 and {(item["type"], item["immutable"]) for item in secrets} == {("Opaque", True)}
+    own = "tls.existingCASecret=cas,auth.existingSecret=admin"
+    assert render(own) == render(own)
+
+
+def test_the_values_of_the_last_release_can_be_reused():
+    assert pod_template(render("bootstrap=null,tls.existingCASecret=null,tls.days=1825")) == pod_template(
+        render()
+    )
+
+
 def test_the_service_monitor_selects_one_service_under_a_job_that_the_alerts_match():
     objects = render("monitoring.serviceMonitor.enabled=true,external.enabled=true,external.domain=x.test")
     monitor = objects["ServiceMonitor", "martlet"]["spec"]
@@ -206,7 +220,7 @@ def test_install_delete_a_pod_and_upgrade_without_losing_a_write(tmp_path):
             "zones.whenUnsatisfiable=DoNotSchedule",
         )
         members = release.wait_healthy(3)
-        secrets = [kube.secret(f"martlet-{name}", "data") for name in ("admin", "tls", "peer-tls")]
+        secrets = [kube.secret(f"martlet-{name}", "data") for name in ("admin", "ca", "peer-ca", "tls")]
         kube.helm("test", "martlet", "--namespace=data")
         assert "founders" not in release.kubectl("get", "configmaps").stdout
         status = wait_until(lambda: release.cli("cluster", "status", "-o", "json"), ignore=AssertionError)
@@ -223,7 +237,9 @@ def test_install_delete_a_pod_and_upgrade_without_losing_a_write(tmp_path):
             release.helm("upgrade", "image.tag=next")
 
         assert release.wait_healthy(3) == members
-        assert secrets == [kube.secret(f"martlet-{name}", "data") for name in ("admin", "tls", "peer-tls")]
+        assert secrets == [
+            kube.secret(f"martlet-{name}", "data") for name in ("admin", "ca", "peer-ca", "tls")
+        ]
         for ordinal in range(3):
             assert release.pod(ordinal)["spec"]["containers"][0]["image"] == NEXT_IMAGE
             log = release.logs(ordinal)

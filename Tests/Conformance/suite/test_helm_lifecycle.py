@@ -12,8 +12,9 @@ import pytest
 import yaml
 
 from harness import MARTLET, ROOT, SUITE, Authority, etcd_program, run, wait_until
-from harness.kube import KubeCluster, Release, program
+from harness.kube import CHART, MARTLET_IMAGE, SET_IMAGE, KubeCluster, Release, program
 from harness.runbook import section, steps
+from released import LAST
 
 pytestmark = [pytest.mark.lifecycle, pytest.mark.timeout(900)]
 PAGE = (ROOT / "docs/operations/kubernetes.md").read_text()
@@ -270,7 +271,7 @@ def test_an_open_single_node_grows_and_becomes_secured(kube, release):
     assert "exists without its CA" in release.helm("upgrade", check=False).stderr
 
 
-def test_external_listeners_client_certificates_and_a_reissued_certificate(kube, release):
+def test_external_listeners_client_certificates_and_new_names(kube, release):
     clients = Authority(kube.folder, "clients")
     release.kubectl("create", "secret", "generic", "clients", f"--from-file=ca.crt={clients.cert}")
     release.helm("install", "minReadySeconds=0", "auth.clientCASecret=clients")
@@ -296,8 +297,7 @@ def test_external_listeners_client_certificates_and_a_reissued_certificate(kube,
     release.helm("upgrade", "external.enabled=true", "external.domain=kafka.test", wait=False)
     release.kubectl("rollout", "status", "statefulset/martlet")
     release.wait_healthy(3)
-    after = kube.secret("martlet-tls", "data")
-    assert after["ca.crt"] == before["ca.crt"] and after["tls.crt"] != before["tls.crt"]
+    assert kube.secret("martlet-tls", "data") == before
     outside = release.kafka_settings("kafka.test:9094")
 
     def brokers(settings):
@@ -315,16 +315,33 @@ def test_external_listeners_client_certificates_and_a_reissued_certificate(kube,
     assert brokers(outside) == [f"kafka.test:{each['spec']['ports'][0]['nodePort']}" for each in services]
 
 
-def test_a_certificate_is_renewed_without_a_restart(kube, release):
-    release.helm("install", "minReadySeconds=0")
-    pods = [release.pod(ordinal)["metadata"]["uid"] for ordinal in range(3)]
-    for name in ("martlet-tls", "martlet-peer-tls"):
-        release.kubectl("annotate", "secret", name, "--overwrite", "martlet.dev/renew-after=1")
-    release.helm("upgrade", flags=["--force-conflicts"])
-    for ordinal in range(3):
-        wait_until(lambda: release.logs(ordinal).count("reloaded TLS file") >= 2, "the reload")  # noqa: B023
-    assert pods == [release.pod(ordinal)["metadata"]["uid"] for ordinal in range(3)]
-    kube.helm("test", "martlet", "--namespace=data")
+def test_an_upgrade_from_the_released_chart_keeps_the_cas_and_the_login(kube, release):
+    run("sh", "-c", f"git archive {LAST} Deploy/helm/martlet | tar -x -C {kube.folder}", cwd=ROOT)
+    chart = kube.folder / "Deploy/helm/martlet"
+    image = f"--set=image.tag={MARTLET_IMAGE.rpartition(':')[2]}"
+    flags = "--namespace=data", "--wait", "--set=minReadySeconds=0", SET_IMAGE, image
+    kube.helm("install", "martlet", chart, *flags)
+    members = release.wait_healthy(3)
+
+    def secrets():
+        return [
+            kube.secret(f"martlet-{name}", "data") for name in ("admin", "ca", "peer-ca", "tls", "peer-tls")
+        ]
+
+    before = secrets()
+    with release.traffic():
+        release.helm("upgrade")
+    assert release.wait_healthy(3) == members and secrets() == before
+    assert (
+        "--ca-dir"
+        in kube.exec("martlet-0", "sh", "-c", "cat /proc/[0-9]*/cmdline || true", namespace="data").stdout
+    )
+
+    rendered = kube.helm(
+        "template", "martlet", CHART, SET_IMAGE, "-n=data", "-s=templates/secrets.yaml"
+    ).stdout
+    assert "immutable" in release.kubectl("apply", "-f-", input=rendered, check=False).stderr
+    assert secrets() == before
 
 
 def test_an_installation_with_an_invalid_setting_can_be_corrected(kube, release):

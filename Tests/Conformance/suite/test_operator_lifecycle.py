@@ -427,7 +427,8 @@ def test_a_backup_completes_and_is_deleted_by_its_policy(kube, cluster):
 def test_the_pod_is_the_charts_and_its_certificates_are_renewed(kube, cluster):
     cluster.create().resource.wait()
     flags = SET_IMAGE, "--set=fullnameOverride=demo", "--show-only=templates/statefulset.yaml"
-    rendered = kube.helm("template", "demo", CHART, *flags)
+    given = "--set=tls.existingSecret=demo-tls,tls.existingPeerSecret=demo-peer-tls"
+    rendered = kube.helm("template", "demo", CHART, given, *flags)
     charts = yaml.safe_load(
         kube.kubectl("create", "--dry-run=server", "-f-", "-oyaml", input=rendered.stdout).stdout
     )

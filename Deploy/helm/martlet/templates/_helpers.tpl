@@ -71,16 +71,21 @@ labels:
 {{ .Values.auth.existingSecret | default (printf "%s-admin" (include "martlet.fullname" .)) }}
 {{- end }}
 
-{{- /* The names in the server certificate, separated by spaces. Wildcards keep it valid when Pods are added. */}}
-{{- define "martlet.serverNames" -}}
-{{- $name := include "martlet.fullname" . }}
-{{- $service := printf "%s.%s" $name .Release.Namespace }}
-{{- $names := list $name $service (printf "%s.svc" $service) (include "martlet.serviceHost" .) }}
-{{- $names = concat $names (list (printf "*.%s" (include "martlet.podDomain" .)) "localhost") }}
-{{- if .Values.external.enabled }}
-{{- $names = concat $names (list .Values.external.domain (printf "*.%s" .Values.external.domain)) }}
+{{- /* Not empty if the nodes have the CAs, and issue their own certificates. */}}
+{{- define "martlet.nodesIssue" -}}
+{{- with .Values.tls }}{{ if and .enabled (not .existingSecret) (not .certManager.enabled) }}true{{ end }}{{ end }}
 {{- end }}
-{{- concat $names .Values.tls.extraDNSNames | uniq | join " " }}
+
+{{- /* The server certificate's names besides a Pod's own, separated by spaces. Takes the root context and the namespace. */}}
+{{- define "martlet.serverNames" -}}
+{{- $values := (first .).Values }}
+{{- $name := include "martlet.fullname" (first .) }}
+{{- $service := printf "%s.%s" $name (last .) }}
+{{- $names := list $name $service (print $service ".svc") (print $service ".svc." $values.clusterDomain) }}
+{{- if $values.external.enabled }}
+{{- $names = concat $names (list $values.external.domain (print "*." $values.external.domain)) }}
+{{- end }}
+{{- concat $names $values.tls.extraDNSNames | uniq | join " " }}
 {{- end }}
 
 {{- /* The ports that clients in the Kubernetes cluster use, by name. Only `dns` is a UDP port. */}}

@@ -70,9 +70,9 @@ containers:
 volumes:
   - name: tls
     secret:
-      secretName: {{ include "martlet.tlsSecret" . }}
+      secretName: {{ .Values.tls.existingCASecret | default (include "martlet.tlsSecret" .) }}
       optional: true
-      items: [{key: ca.crt, path: ca.crt}]
+      items: [{key: {{ empty .Values.tls.existingCASecret | ternary "ca.crt" "client-ca.pem" }}, path: ca.crt}]
   - name: admin
     secret:
       secretName: {{ include "martlet.adminSecret" . }}

@@ -24,8 +24,8 @@
 {{- if ne (empty $v.tls.existingSecret) (empty $v.tls.existingPeerSecret) }}
 {{- $errors = append $errors "set both tls.existingSecret and tls.existingPeerSecret, or neither" }}
 {{- end }}
-{{- if and $v.tls.existingSecret $v.tls.certManager.enabled }}
-{{- $errors = append $errors "set either tls.existingSecret or tls.certManager.enabled, not both" }}
+{{- if gt (list $v.tls.existingCASecret $v.tls.existingSecret $v.tls.certManager.enabled | compact | len) 1 }}
+{{- $errors = append $errors "set only one of tls.existingCASecret, tls.existingSecret and tls.certManager.enabled" }}
 {{- end }}
 {{- if eq $v.auth.clientCASecret (include "martlet.peerSecret" .) }}
 {{- $errors = append $errors "auth.clientCASecret is the peer Secret, so every client could act as a node: use another CA for clients" }}
@@ -46,7 +46,7 @@
 {{- if not (dig "limits" "memory" "" $v.resources) }}
 {{- $errors = append $errors "resources.limits.memory is missing, so a node would size itself for the whole machine: set it to at least 128Mi" }}
 {{- end }}
-{{- $managed := list "dev" "config" "name" "data-dir" "cluster" "join" "peer" "peer-advertised" "etcd" "etcd-advertised" "kafka" "kafka-advertised" "http" "listener" "cert-file" "key-file" "client-ca-file" "peer-cert-file" "peer-key-file" "peer-ca-file" "peer-verify-member-id" "kafka-auth" }}
+{{- $managed := list "dev" "config" "name" "data-dir" "cluster" "join" "peer" "peer-advertised" "etcd" "etcd-advertised" "kafka" "kafka-advertised" "http" "listener" "ca-dir" "cert-host" "initial-admin-password-file" "cert-file" "key-file" "client-ca-file" "peer-cert-file" "peer-key-file" "peer-ca-file" "peer-verify-member-id" "kafka-auth" }}
 {{- range $setting, $_ := $v.config }}
 {{- if has $setting $managed }}
 {{- $errors = append $errors (printf "config.%s is set by the chart: remove it, and see the values tls, auth and external" $setting) }}

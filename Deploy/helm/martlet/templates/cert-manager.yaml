@@ -6,7 +6,8 @@ metadata:
   {{- include "martlet.metadata" (list . "-self-signed") | nindent 2 }}
 spec:
   selfSigned: {}
-{{- $subjects := dict "" (include "martlet.serverNames" .) "-peer" (print "*." (include "martlet.podDomain" .)) }}
+{{- $pods := print "*." (include "martlet.podDomain" .) }}
+{{- $subjects := dict "" (print (include "martlet.serverNames" (list . .Release.Namespace)) " " $pods " localhost") "-peer" $pods }}
 {{- range $role, $names := $subjects }}
 {{- $issuer := empty $role | ternary $.Values.tls.certManager.issuerRef dict }}
 {{- if not $issuer }}

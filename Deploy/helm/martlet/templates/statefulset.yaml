@@ -67,6 +67,10 @@ spec:
                   name: {{ include "martlet.fullname" . }}-founders
                   key: POD_FOUNDERS
                   optional: true
+            {{- if include "martlet.nodesIssue" . }}
+            - name: POD_CERT_HOSTS
+              value: {{ include "martlet.serverNames" (list . "$(POD_NAMESPACE)") | quote }}
+            {{- end }}
             - name: POD_DRAIN_SECONDS
               value: {{ div .Values.terminationGracePeriodSeconds 2 | quote }}
             {{- if and .Values.external.enabled (eq .Values.external.type "NodePort") }}
@@ -141,6 +145,9 @@ spec:
             {{- range $name, $_ := $secrets }}
             - {name: {{ $name }}, mountPath: /etc/martlet/{{ $name }}, readOnly: true}
             {{- end }}
+            {{- if include "martlet.nodesIssue" . }}
+            - {name: ca, mountPath: /etc/martlet/ca, readOnly: true}
+            {{- end }}
             {{- if .Values.auth.clientCASecret }}
             - {name: client-ca, mountPath: /etc/martlet/client-ca, readOnly: true}
             {{- end }}
@@ -155,6 +162,25 @@ spec:
           secret:
             secretName: {{ $secret }}
             defaultMode: 288 # 0440
+            {{- if and $.Values.tls.existingCASecret (ne $name "admin") }}
+            optional: true
+            {{- end }}
+        {{- end }}
+        {{- if include "martlet.nodesIssue" . }}
+        - name: ca
+          projected:
+            defaultMode: 288
+            sources:
+              {{- with .Values.tls.existingCASecret }}
+              {{- /* Optional, so that the Kustomize base works with either the CAs or certificates. */}}
+              - secret: {name: {{ . }}, optional: true}
+              {{- else }}
+              {{- range $role, $suffix := dict "client" "-ca" "peer" "-peer-ca" }}
+              - secret:
+                  name: {{ include "martlet.fullname" $ }}{{ $suffix }}
+                  items: [{key: tls.crt, path: {{ $role }}-ca.pem}, {key: tls.key, path: {{ $role }}-ca.key}]
+              {{- end }}
+              {{- end }}
         {{- end }}
         {{- with .Values.auth.clientCASecret }}
         - name: client-ca

@@ -23,9 +23,11 @@ spec:
             limits: {cpu: "1", memory: 512Mi}
           volumeMounts:
             - {mountPath: /etc/martlet/admin, $patch: delete}
+            - {mountPath: /etc/martlet/ca, $patch: delete}
             - {mountPath: /etc/martlet/peer-tls, $patch: delete}
             - {mountPath: /etc/martlet/tls, $patch: delete}
       volumes:
         - {name: admin, $patch: delete}
+        - {name: ca, $patch: delete}
         - {name: peer-tls, $patch: delete}
         - {name: tls, $patch: delete}

@@ -23,11 +23,11 @@ public struct ClusterSpec: ResourceSpec {
 
     /// The settings that `martlet-pod` or the operator makes, and those that would break the cluster.
     private static let reservedSettings: Set<String> = [
-        "admin-api", "cert-file", "client-ca-file", "cluster", "config", "data-dir", "dev", "etcd",
-        "etcd-advertised", "force-new-cluster", "hold-feature-level", "http", "join", "kafka",
-        "kafka-advertised", "kafka-auth", "key-file", "listener", "name", "peer", "peer-advertised",
-        "peer-ca-file", "peer-cert-file", "peer-key-file", "peer-verify-member-id",
-        "recreate-lost-partitions",
+        "admin-api", "ca-dir", "cert-file", "client-ca-file", "cluster", "config", "data-dir",
+        "dev", "etcd", "etcd-advertised", "force-new-cluster", "hold-feature-level", "http",
+        "initial-admin-password-file", "join", "kafka", "kafka-advertised", "kafka-auth",
+        "key-file", "listener", "name", "peer", "peer-advertised", "peer-ca-file", "peer-cert-file",
+        "peer-key-file", "peer-verify-member-id", "recreate-lost-partitions",
     ]
 
     public var replicas: Int
