@@ -1,6 +1,6 @@
 """The Ansible role, over SSH against hosts that boot systemd. The tests share one cluster, and run in order.
 
-RELEASED_MARTLET names an earlier binary to upgrade from.
+RELEASED_MARTLET names an earlier binary to upgrade from, which must have the setting `ca-dir`.
 """
 
 import hashlib
@@ -9,7 +9,6 @@ import os
 import re
 import shutil
 import signal
-from pathlib import Path
 
 import pytest
 
@@ -147,11 +146,11 @@ def cluster(operator):
     fault.parent.mkdir()
     fault.write_text("[Service]\nExecStartPre=/bin/false\n")
     operator.run(fails="the node has exited")
-    key = (operator.certs / "nodes/n3/server.key").read_text()
+    secrets = [(operator.certs / name).read_text() for name in ("peer-ca.key", "admin.txt")]
     fault.unlink()
     operator.interrupt(lambda log: "Wait until the founder is ready" in log)
     operator.run()
-    assert (operator.certs / "nodes/n3/server.key").read_text() == key
+    assert secrets == [(operator.certs / name).read_text() for name in ("peer-ca.key", "admin.txt")]
     operator.admin("kv", "put", "color", "blue")
     return operator
 
@@ -182,7 +181,6 @@ def test_a_cluster_is_secured_and_a_second_run_changes_nothing(cluster):
     assert json.loads(cluster.admin("cluster", "secure", "--status", "-o", "json"))["authentication_required"]
     for host in cluster.hosts.values():
         assert host.shell("find /etc/martlet /var/lib/martlet -type f -perm /o=r").stdout == ""
-        assert not list(Path(host.root).rglob("*-ca.key"))
     before = cluster.starts(*FOUNDERS)
     assert cluster.run() == 0
     assert cluster.starts(*FOUNDERS) == before
@@ -253,17 +251,16 @@ def test_a_founder_with_a_new_disk_joins_only_after_its_removal(cluster):
     cluster.check_cluster()
 
 
-def test_a_wrong_certificate_reaches_no_node(cluster, tmp_path):
-    certs = shutil.copytree(cluster.certs, tmp_path / "certs")
-    run(MARTLET, "certs", "issue", "--dir", certs, "--force", "-y", "--node=n1=10.0.0.1", "--node=n3=n3.test")
-    assert cluster.run(martlet_certs=str(certs), fails="No certificate was copied") == 0
+def test_a_wrong_ca_is_rolled_back_at_the_canary(cluster, tmp_path):
+    certs, before = shutil.copytree(cluster.certs, tmp_path / "certs"), cluster.starts("n2", "n3")
+    shutil.copy(certs / "client-ca.key", certs / "peer-ca.key")
+    cluster.run(martlet_certs=str(certs), fails="n1 was unhealthy")
+    assert cluster.starts("n2", "n3") == before
+    cluster.check_cluster()
 
 
-def test_stopped_nodes_start_with_renewed_certificates(cluster):
+def test_stopped_nodes_are_started(cluster):
     for host in cluster.hosts.values():
         host.shell("systemctl stop martlet")
-    run(MARTLET, "certs", "issue", "--dir", cluster.certs, "--force", "--yes", "--node", "n2=10.0.0.2")
     cluster.run()
-    renewed = (cluster.certs / "nodes/n2/peer.pem").read_text()
-    assert (cluster.hosts["n2"].root / "etc/martlet/tls/peer.pem").read_text() == renewed
     cluster.check_cluster()

@@ -1,8 +1,8 @@
 """The decisions of the Ansible role, which need neither Ansible nor hosts."""
 
 import json
+import re
 import runpy
-import shutil
 from base64 import b64encode
 
 import pytest
@@ -16,11 +16,11 @@ NAMES = ["n1", "n2", "n3"]
 CA = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
 HEALTH = json.dumps({"nodes": [{"name": name, "id": f"0a{name[1]}"} for name in NAMES]})
 GIVEN = {"address": None, "certs": "c", "group": "g", "settings": {}, "canary_seconds": 0}
-GIVEN["wait_seconds"] = "600"
+GIVEN |= {"wait_seconds": "600", "security": ""}
 
 
 def host(number, member="", resp_in_use=False, **files):
-    keys = ("live", "good", "ca", "client_ca", "tls", "releases")
+    keys = ("live", "good", "ca", "releases")
     state = {key: b64encode(files.get(key, "").encode()).decode() for key in keys}
     output = json.dumps(state | {"id": member, "running": member != "", "resp_in_use": resp_in_use})
     inspection = {"stdout": f"Welcome\r\n{output}\r\n"}
@@ -33,15 +33,15 @@ def at(address):
 
 @pytest.fixture
 def hosts(tmp_path):
-    """A healthy cluster on the release `old`, with its certificates in `tmp_path`."""
+    """A healthy cluster on the release `old`, with its CAs in `tmp_path`."""
+    for file in FILTERS["CA_FILES"]:
+        (tmp_path / file).write_text(CA)
     blank = survey({name: host(name[1]) for name in NAMES}, NAMES, NAMES, tmp_path)
     found = {}
     for name in NAMES:
         settings = plan(blank, name, "", "old", {})["settings"]
         found[name] = host(name[1], f"a{name[1]}", live=settings, good=settings, ca=CA)
-        (tmp_path / "nodes" / name).mkdir(parents=True)
-        (tmp_path / "nodes" / name / "peer-ca.pem").write_text(CA)
-    (tmp_path / "founded").touch()
+    (tmp_path / "founded").write_text("# security: password\n")
     return found
 
 
@@ -72,9 +72,9 @@ def test_mistakes_are_refused(hosts, tmp_path):
     assert "changes no name or address" in problem({"n1": hosts["n1"] | at("10.0.0.9")})
     assert "Remove data-dir, join" in problem({}, settings={"data_dir": "/srv", "join": "10.0.0.2:2380"})
     assert "Set martlet_certs" in problem({}, certs=tmp_path / "lost")
-    (tmp_path / "nodes/n1/peer-ca.pem").write_text(CA + CA.replace("AAAA", "BBBB"))
+    (tmp_path / "peer-ca.pem").write_text(CA + CA.replace("AAAA", "BBBB"))
     assert problem({}) == ""
-    (tmp_path / "nodes/n1/peer-ca.pem").write_text(CA.replace("AAAA", "BBBB"))
+    (tmp_path / "peer-ca.pem").write_text(CA.replace("AAAA", "BBBB"))
     assert "is not the CA of n1" in problem({})
 
 
@@ -122,9 +122,6 @@ def test_another_installation_is_refused_even_without_data(hosts, tmp_path):
         return decide(hosts | {"n4": host(4, **files)}, tmp_path, "n4")["problem"]
 
     assert "adopts no node" in problem(live="data-dir: /srv/martlet\n")
-    assert "adopts no node" in problem(tls="0  /etc/martlet/tls/server.key\n")
-    assert problem(tls="0  /etc/martlet/tls/server.key\n", releases="old") == ""
-    assert problem(tls="0  /etc/martlet/tls/vault.pem\n") == ""
     unmounted = "# release: old\nname: n4\npeer: 10.0.0.4:2380\n"
     assert "is not the CA of n4" in problem(live=unmounted, good=unmounted, ca=CA.replace("AAAA", "BBBB"))
 
@@ -146,38 +143,42 @@ def test_only_the_roles_old_releases_are_deleted(tmp_path):
         assert {str(file.parent.relative_to(opt)) for file in opt.rglob("install")} == left
 
 
-def test_certificates_are_checked_before_they_are_copied(tmp_path):
-    def issue(certs, address="10.0.0.1", member="a1"):
-        names = (f"--node=n1={address}", f"--member-id={member}", "--client=admin")
-        run(MARTLET, "certs", "issue", "--dir", certs, "--force", "--yes", *names)
+def test_a_cluster_keeps_its_security(hosts, tmp_path):
+    def asking(security, hosts):
+        return {
+            name: each | {"martlet_given": GIVEN | {"security": security}} for name, each in hosts.items()
+        }
 
-    def problem(certs):
-        cluster = {"founding": False, "hosts": {"n1": node}, "addresses": {"n1": "10.0.0.1"}}
-        return FILTERS["tls_problem"](cluster, certs)
+    current = decide(hosts, tmp_path, "n1")["settings"]
+    assert "initial-admin-password-file" in current and "client-ca-file" not in current
+    assert "does not change" in decide(asking("none", hosts), tmp_path, "n1")["problem"]
 
-    ours, other = tmp_path / "ours", tmp_path / "other"
-    for certs in (ours, other):
-        run(MARTLET, "certs", "init", "--dir", certs)
-        issue(certs)
-    cas = {"ca": "peer-ca.pem", "client_ca": "client-ca.pem"}
-    node = {"id": "a1", "has_data": True} | {key: (ours / file).read_text() for key, file in cas.items()}
-    assert problem(ours) == ""
-    for file in (*(f"nodes/n1/{name}" for name in FILTERS["TLS_FILES"]), "clients/admin.pem"):
-        shutil.move(ours / file, tmp_path / "saved")
-        assert problem(ours), file
-        for wrong in (b"", b"\xff", (other / file).read_bytes()):
-            (ours / file).write_bytes(wrong)
-            assert problem(ours), file
-        shutil.move(tmp_path / "saved", ours / file)
-    issue(ours, address="n1.test")
-    assert "not valid for '10.0.0.1'" in problem(ours)
-    issue(ours, member="b2")
-    assert "--member-id a1" in problem(ours)
-    # New CAs pass once the host trusts them.
-    for key, file in reversed(cas.items()):
-        assert f"{file} on n1" in problem(other)
-        node[key] += (other / file).read_text()
-    assert problem(other) == ""
+    # As the role of 0.2.0 left them, whose clients all need a certificate.
+    old = re.sub("(# security|ca-dir|initial-admin).*\n", "", current)
+    old += 'peer-cert-file: "/peer.pem"\npeer-key-file: "/peer.key"\npeer-verify-member-id: true\n'
+    hosts = {"n1": host(1, "a1", live=old, good=old, ca=CA), "n4": host(4)}
+    (tmp_path / "founded").write_text("n1=10.0.0.1:2380\n")
+    upgraded = decide(hosts, tmp_path, "n1", "new")["settings"]
+    joining = plan(survey(hosts, list(hosts), ["n4"], tmp_path), "n4", HEALTH, "new", {})["settings"]
+    for settings in (upgraded, joining):
+        assert "client-ca-file" in settings and "initial-admin" not in settings
+    assert "/peer.pem" in upgraded and "peer-verify-member-id" not in upgraded
+    hosts["n1"] = host(1, "a1", live=upgraded, good=upgraded, ca=CA)
+    assert "/peer.pem" not in decide(hosts, tmp_path, "n1", "new")["settings"]
+    assert "does not change" in decide(asking("password", hosts), tmp_path, "n1")["problem"]
+
+    blank = survey(asking("none", {name: host(name[1]) for name in NAMES}), NAMES, NAMES, tmp_path / "new")
+    settings = plan(blank, "n1", "", "new", {})["settings"]
+    assert 'allow-anonymous: "all"' in settings and not re.search("ca-dir|initial-admin|8443", settings)
+
+
+def test_changed_cas_are_rolled_out_like_a_setting(hosts, tmp_path):
+    before = decide(hosts, tmp_path, "n1")
+    (tmp_path / "client-ca.pem").write_text(CA + CA.replace("AAAA", "BBBB"))
+    after = decide(hosts, tmp_path, "n1")
+    assert (before["action"], after["action"]) == ("keep", "restart") and before["ca_dir"] != after["ca_dir"]
+    (tmp_path / "peer-ca.key").unlink()
+    assert "lacks peer-ca.key" in decide(hosts, tmp_path, "n1")["problem"]
 
 
 def test_only_new_stores_are_tested(hosts, tmp_path):

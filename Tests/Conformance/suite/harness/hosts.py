@@ -181,7 +181,10 @@ class LAN(ExitStack):
         return self.enter_context(Host(self, name, address, shared, files or {})).boot()
 
     def admin(self, certs, hosts, *words, **options):
-        """Runs `martlet` with the admin's certificate."""
+        """Runs `martlet` with the admin's certificate, or else with its password."""
         flags = ["--endpoints", ",".join(f"{host.address}:2379" for host in hosts), "--timeout", "30"]
-        flags += ["--cacert", certs / "client-ca.pem", "--cert", certs / "clients/admin.pem"]
-        return self.network.run(MARTLET, *words, *flags, "--key", certs / "clients/admin.key", **options)
+        if (certs / "clients/admin.pem").exists():
+            flags += ["--cert", certs / "clients/admin.pem", "--key", certs / "clients/admin.key"]
+        else:
+            flags += ["--user", "admin", "--password-file", certs / "admin.txt"]
+        return self.network.run(MARTLET, *words, *flags, "--cacert", certs / "client-ca.pem", **options)

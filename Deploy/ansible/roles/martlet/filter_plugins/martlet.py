@@ -2,10 +2,8 @@
 
 import json
 import re
-import ssl
 from base64 import b64decode
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from hashlib import sha256
 from ipaddress import ip_address
 from pathlib import Path
@@ -14,10 +12,11 @@ from typing import Any
 Record = Mapping[str, Any]
 
 HEADER = "# release: "
-TLS = "/etc/martlet/tls"
-TLS_FILES = ("peer-ca.pem", "client-ca.pem", "peer.key", "peer.pem", "server.key", "server.pem")
+CA_FILES = ("peer-ca.pem", "peer-ca.key", "client-ca.pem", "client-ca.key")
+PEER_FILES = ("peer-cert-file", "peer-key-file")
+PASSWORD = "initial-admin-password-file"
 # With the role's own, the settings that `martlet_settings` may not have.
-RESERVED = {"cluster", "cluster-token", "config", "dev", "force-new-cluster", "join", "marker-file"}
+RESERVED = {"cluster", "cluster-token", "config", "dev", "force-new-cluster", "join", "marker-file", PASSWORD}
 
 
 class Refusal(Exception):
@@ -38,15 +37,22 @@ def survey(hostvars: Record, group: list[str], batch: list[str], certs: str) -> 
                 raise Refusal(f"{name} is not in the inventory group that martlet_group names.")
             _check_host(name, host, addresses[name], Path(certs))
         founders = ",".join(f"{name}={_at(addresses[name], 2380)}" for name in sorted(group))
-        founding = not Path(certs, "founded").exists() and not any(host["good"] for host in hosts.values())
+        records = [file.read_text() for file in Path(certs).glob("founded")]
+        founding = not records and not any(host["good"] for host in hosts.values())
+        records += [host["live"] for host in hosts.values() if host["has_data"] or host["good"]]
+        security = _security(records, hostvars[batch[0]]["martlet_given"]["security"])
         if founding:
             _check_founding(group, hosts, founders)
+        elif missing := [file for file in CA_FILES if not Path(certs, file).exists()]:
+            raise Refusal(f"{certs} lacks {', '.join(missing)}. Set martlet_certs to this cluster's CAs.")
     except Refusal as refusal:
         return {"problem": str(refusal)}
     return {
         "problem": "",
         "founding": founding,
         "founders": founders,
+        "security": security,
+        "certs": str(certs),
         "hosts": hosts,
         "addresses": addresses,
         "endpoints": ",".join(_at(address, 2379) for address in addresses.values()),
@@ -60,7 +66,7 @@ def _check_variables(name: str, variables: Record, first: Record) -> None:
             f"Move martlet_address of {name} from the play or role to the inventory: "
             "a run also needs the addresses of the hosts that it leaves out."
         )
-    for key in ("certs", "group"):
+    for key in ("certs", "group", "security"):
         if given[key] != first[key]:
             raise Refusal(f"martlet_{key} must be the same for all hosts, but {name} has {given[key]}.")
     for key in ("canary_seconds", "wait_seconds"):
@@ -68,6 +74,19 @@ def _check_variables(name: str, variables: Record, first: Record) -> None:
             raise Refusal(f"martlet_{key} of {name} must be a whole number, not '{given[key]}'.")
     if not isinstance(given["settings"], Mapping):
         raise Refusal(f"martlet_settings of {name} must be a mapping, such as {{rack: a}}.")
+
+
+def _security(records: list[str], wanted: str) -> str:
+    """How clients log in. A cluster keeps what its `records` say; one that says nothing uses certificates."""
+    if wanted not in ("", "password", "certificate", "none"):
+        raise Refusal(f"martlet_security must be password, certificate or none, not '{wanted}'.")
+    found = {"".join(re.findall(r"^# security: (\w+)", record, re.M)) or "certificate" for record in records}
+    if len(modes := found | {wanted} - {""}) > 1:
+        raise Refusal(
+            f"The role does not change a cluster's security, which is {' and '.join(sorted(found))}. "
+            "Remove martlet_security, and set martlet_certs to this cluster's directory."
+        )
+    return modes.pop() if modes else "password"
 
 
 def _address(name: str, variables: Record) -> str:
@@ -85,7 +104,7 @@ def _at(address: str, port: int) -> str:
 def _host(output: str) -> Record:
     """Decodes `martlet-node inspect`, whose terminal may also have the output of a login script."""
     host = json.loads(output[output.rindex("{") : output.rindex("}") + 1])
-    files = {key: b64decode(host[key]).decode() for key in ("live", "good", "ca", "client_ca", "tls")}
+    files = {key: b64decode(host[key]).decode() for key in ("live", "good", "ca")}
     return {**host, **files, "has_data": host["id"] != ""}
 
 
@@ -99,12 +118,10 @@ def _certificates(pem: str) -> set[str]:
 
 
 def _check_host(name: str, host: Record, address: str, certs: Path) -> None:
-    # The role unpacks a release before it copies any key.
-    has_other_keys = not host["releases"] and any(f"{TLS}/{file}\n" in host["tls"] for file in TLS_FILES)
-    is_used = host["has_data"] or host["running"] or host["live"] or has_other_keys
+    is_used = host["has_data"] or host["running"] or host["live"]
     if is_used and not host["live"].startswith(HEADER):
         raise Refusal(
-            f"{name} has the data, service, settings or keys of another installation. The role adopts no "
+            f"{name} has the data, service or settings of another installation. The role adopts no "
             "node. If that one is unused, stop it and move its files from /etc/martlet and /var/lib/martlet."
         )
     # A node whose volume is not mounted still belongs to its cluster.
@@ -119,7 +136,7 @@ def _check_host(name: str, host: Record, address: str, certs: Path) -> None:
             "To reuse the host of a removed node, empty its /etc/martlet and /var/lib/martlet."
         )
     # While a CA is rotated, one of the files has both the old and the new one.
-    ca = certs / "nodes" / name / "peer-ca.pem"
+    ca = certs / "peer-ca.pem"
     if not ca.exists() or (host["ca"] and not _certificates(ca.read_text()) & _certificates(host["ca"])):
         raise Refusal(f"{ca} is not the CA of {name}. Set martlet_certs to this cluster's directory.")
 
@@ -135,6 +152,8 @@ def _check_founding(group: list[str], hosts: Record, founders: str) -> None:
     for name, host in hosts.items():
         if host["has_data"] and (started := _parse(host["live"]).get("cluster")) != founders:
             raise Refusal(f"{name} was started with the founders {started}. Finish with those hosts first.")
+        if host["has_data"] and "\n# security: " not in host["live"]:
+            raise Refusal(f"{name} was started by an earlier role. Finish the cluster with that one first.")
 
 
 def plan(cluster: Record, name: str, health: str, release: str, extra: Record) -> Record:
@@ -145,8 +164,10 @@ def plan(cluster: Record, name: str, health: str, release: str, extra: Record) -
     try:
         if cluster["founding"]:
             membership = {"cluster": cluster["founders"]}
+            if cluster["security"] != "none":
+                membership[PASSWORD] = "/etc/martlet/initial-admin.txt"
         elif host["id"] in members:
-            membership = {key: live[key] for key in ("cluster", "join") if key in live}
+            membership = {key: live[key] for key in ("cluster", "join", PASSWORD) if key in live}
         elif host["has_data"]:
             raise Refusal(
                 f"The cluster does not list the node on {name}. If it was removed, take the host out of "
@@ -162,7 +183,8 @@ def plan(cluster: Record, name: str, health: str, release: str, extra: Record) -
             membership = {"join": ",".join(seeds)}
         good = host["good"] if host["has_data"] else ""
         extra = {**_redis_port(host, addresses[name], extra), **extra}
-        settings = _settings(name, addresses[name], membership, release, good, extra)
+        own = {"name": name, **membership, **_secured(cluster, live)}
+        settings = _settings(own, addresses[name], release, cluster["security"], good, extra)
     except Refusal as refusal:
         return {"problem": str(refusal)}
     if cluster["founding"]:
@@ -175,6 +197,7 @@ def plan(cluster: Record, name: str, health: str, release: str, extra: Record) -
         "problem": "",
         "action": action,
         "settings": settings,
+        "ca_dir": own.get("ca-dir", ""),
         "peer": _at(addresses[name], 2380),
         "stores": [store for store in _stores(settings) if store not in _stores(good)],
         "is_suspect": not host["running"] or host["live"] != good,
@@ -191,34 +214,44 @@ def _redis_port(host: Record, address: str, extra: Record) -> Record:
     return {} if is_replaced or is_taken else {"resp": _at(address, 6379)}
 
 
-def _settings(name: str, address: str, membership: Record, release: str, good: str, extra: Record) -> str:
+def _secured(cluster: Record, live: Record) -> Record:
+    """The settings for TLS and logins."""
+    if cluster["security"] == "none":
+        return {"allow-anonymous": "all"}
+    # Other CAs get another folder, so they are tried on one node at a time, and rolled back like a setting.
+    files = [Path(cluster["certs"], name) for name in CA_FILES]
+    folder = (
+        "/etc/martlet/ca-" + sha256(b"".join(f.read_bytes() for f in files if f.exists())).hexdigest()[:16]
+    )
+    settings = {"ca-dir": folder}
+    if cluster["security"] == "certificate":
+        settings["client-ca-file"] = f"{folder}/client-ca.pem"
+    # Nodes that an earlier role set up reject a certificate without a member ID, so theirs stay until no
+    # node checks that: for one more run.
+    checks = [_parse(host["live"]).get("peer-verify-member-id") for host in cluster["hosts"].values()]
+    if any(checks) or len(checks) < len(cluster["addresses"]):
+        settings |= {key: live[key] for key in PEER_FILES if key in live}
+    return settings
+
+
+def _settings(own: Record, address: str, release: str, security: str, good: str, extra: Record) -> str:
     ports = {"etcd": 2379, "peer": 2380, "kafka": 9092, "http": 8080}
-    settings: dict[str, Any] = {
-        "name": name,
-        "data-dir": "/var/lib/martlet",
-        **membership,
-        **{key: _at(address, port) for key, port in ports.items()},
-        "cert-file": f"{TLS}/server.pem",
-        "key-file": f"{TLS}/server.key",
-        "client-ca-file": f"{TLS}/client-ca.pem",
-        "peer-cert-file": f"{TLS}/peer.pem",
-        "peer-key-file": f"{TLS}/peer.key",
-        "peer-ca-file": f"{TLS}/peer-ca.pem",
-        "peer-verify-member-id": True,
-    }
+    settings = {**own, "data-dir": "/var/lib/martlet"} | {key: _at(address, n) for key, n in ports.items()}
     extra = {key.replace("_", "-"): value for key, value in extra.items()}
     if taken := sorted(extra.keys() & (settings.keys() | RESERVED)):
         raise Refusal(f"Remove {', '.join(taken)} from martlet_settings: the role decides that.")
-    # Not on a new node, where the hold would prevent `cluster secure`.
+    # Not on a new node, where the hold would prevent creating the admin.
     if good and (not good.startswith(HEADER + release) or _parse(good).get("hold-feature-level") == "true"):
         settings["hold-feature-level"] = True
     listeners = [{"protocol": "http", "name": "admin", "address": _at(address, 8443), "tls": "on"}]
+    if security == "none":
+        listeners = []
     for key in ("listener", "listeners"):
         value = extra.pop(key, [])
         listeners += value if isinstance(value, list) else [value]
-    settings |= extra | {"listeners": listeners}
+    settings |= extra | ({"listeners": listeners} if listeners else {})
     lines = (f"{key}: {json.dumps(value, ensure_ascii=False)}\n" for key, value in sorted(settings.items()))
-    return f"{HEADER}{release}\n# Ansible overwrites this file.\n{''.join(lines)}"
+    return f"{HEADER}{release}\n# security: {security}\n# Ansible overwrites this file.\n{''.join(lines)}"
 
 
 def _stores(settings: str) -> list[list[str]]:
@@ -240,67 +273,6 @@ def turns(hostvars: Record, hosts: list[str]) -> list[str]:
     return sorted(waiting, key=lambda name: (plans[name]["action"] == "join", not plans[name]["is_suspect"]))
 
 
-def tls_problem(cluster: Record, certs: str) -> str:
-    """Why the files in `certs` must not be copied, or "". Running nodes would all load them at once."""
-    hosts = {name: host for name, host in cluster["hosts"].items() if host["has_data"] or cluster["founding"]}
-    nodes = Path(certs, "nodes")
-    try:
-        # The copies are not simultaneous, so both the next and the installed CAs must accept a certificate.
-        peer_cas = dict(_ca(nodes / name / "peer-ca.pem") for name in hosts)
-        peer_cas |= {host["ca"]: f"{TLS}/peer-ca.pem on {name}" for name, host in hosts.items() if host["ca"]}
-        for name, host in hosts.items():
-            address, peer = cluster["addresses"][name], nodes / name / "peer.pem"
-            client_cas = dict(_ca(folder / "client-ca.pem") for folder in (Path(certs), nodes / name))
-            if host["client_ca"]:
-                client_cas[host["client_ca"]] = f"{TLS}/client-ca.pem on {name}"
-            for ca in client_cas.items():
-                _handshake(Path(certs, "clients/admin.pem"), nodes / name / "server.pem", address, *ca)
-            for ca in peer_cas.items():
-                names = _handshake(peer, peer, address, *ca)["subjectAltName"]
-                if host["id"] and ("URI", f"urn:martlet:member:{host['id']}") not in names:
-                    raise Refusal(f"{peer} is not for this member. Issue it with --member-id {host['id']}")
-    except (Refusal, OSError) as error:
-        return f"No certificate was copied: {error}. See docs/operations/certificates.md."
-    return ""
-
-
-def _ca(file: Path) -> tuple[str, str]:
-    return file.read_text(errors="replace"), str(file)
-
-
-def _handshake(client: Path, server: Path, address: str, ca: str, ca_name: str) -> Record:
-    """Runs mutual TLS in memory, with the keys beside the certificates. Returns the server's certificate."""
-
-    def context(protocol: int, certificate: Path) -> ssl.SSLContext:
-        result = ssl.SSLContext(protocol)
-        result.verify_mode = ssl.CERT_REQUIRED
-        # As in a node, an intermediate CA is a trust anchor.
-        result.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        result.load_verify_locations(cadata=ca.encode("ascii", "ignore").decode())
-        result.load_cert_chain(certificate, certificate.with_suffix(".key"), password="")
-        return result
-
-    up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
-    try:
-        caller = context(ssl.PROTOCOL_TLS_CLIENT, client).wrap_bio(down, up, server_hostname=address)
-        listener = context(ssl.PROTOCOL_TLS_SERVER, server).wrap_bio(up, down, server_side=True)
-        for end in (caller, listener) * 3:
-            with suppress(ssl.SSLWantReadError):
-                end.do_handshake()
-        return caller.getpeercert() or {}
-    except (OSError, ValueError) as error:
-        raise Refusal(f"TLS from {client} to {server} at {address} fails with {ca_name}: {error}") from None
-
-
-def changed_files(host: Record, folder: str) -> list[str]:
-    """The TLS files that differ on the host, or that are missing in `folder`, which fails their copy."""
-
-    def is_current(file: Path) -> bool:
-        return file.exists() and f"{sha256(file.read_bytes()).hexdigest()}  {TLS}/{file.name}" in host["tls"]
-
-    return [name for name in TLS_FILES if not is_current(Path(folder, name))]
-
-
 def in_sync(health: str, name: str) -> bool:
     """Whether the report has the node up, and missing from no group. Other nodes may be down."""
     report = json.loads(health or "{}")
@@ -310,5 +282,5 @@ def in_sync(health: str, name: str) -> bool:
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
-        filters = (survey, plan, turns, tls_problem, changed_files, in_sync)
+        filters = (survey, plan, turns, in_sync)
         return {f"martlet_{each.__name__}": each for each in filters}

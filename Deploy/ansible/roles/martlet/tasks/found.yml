@@ -3,6 +3,15 @@
     msg: Another host has failed, so no node was started.
   when: martlet_failed | length > 0
 
+- name: Generate the admin's password, and give it to the founder
+  ansible.builtin.copy:
+    content: "{{ lookup('ansible.builtin.password', martlet_certs_path ~ '/admin.txt', length=32, chars=['hexdigits']) }}"
+    dest: /etc/martlet/initial-admin.txt
+    group: martlet
+    mode: "0640"
+  when: martlet_survey.security != 'none'
+  no_log: true
+
 - name: Start the founder
   ansible.builtin.script: martlet-node activate next
 
@@ -19,20 +28,9 @@
     msg: "{{ martlet_failed | join(', ') }} failed. Correct that, and run again to finish the cluster."
   when: martlet_failed | length > 0
 
-- name: Require authentication
-  ansible.builtin.command: "{{ martlet_cli }} cluster secure --admin admin --yes {{ martlet_as_admin }}"
-  delegate_to: localhost
-  become: false
-  run_once: true # noqa: run-once[task]
-  register: martlet_secured
-  until: martlet_secured.rc == 0
-  retries: "{{ martlet_retries }}"
-  delay: 2
-  changed_when: true
-
 - name: Record that these CAs have a cluster
   ansible.builtin.copy:
-    content: "{{ martlet_survey.founders }}\n"
+    content: "{{ martlet_survey.founders }}\n# security: {{ martlet_survey.security }}\n"
     dest: "{{ martlet_certs_path }}/founded"
     mode: "0644"
   delegate_to: localhost

@@ -1,26 +1,15 @@
-- name: Announce the node
+- name: Add a learner
+  ansible.builtin.command: >-
+    {{ martlet_cli }} cluster add --learner {{ martlet_plan.peer | quote }} -o json {{ martlet_as_admin }}
   when: not martlet_host.has_data
   delegate_to: localhost
   become: false
-  block:
-    - name: Add a learner
-      ansible.builtin.command: >-
-        {{ martlet_cli }} cluster add --learner {{ martlet_plan.peer | quote }} -o json {{ martlet_as_admin }}
-      register: martlet_added
-      # An interrupted run may have added it.
-      failed_when:
-        - martlet_added.rc != 0
-        - martlet_added.stderr is not search('Peer URLs already exists') or martlet_plan.unstarted | length != 1
-      changed_when: martlet_added.rc == 0
-
-    - name: Issue the member's certificates
-      ansible.builtin.command: >-
-        {{ martlet_cli }} certs issue --dir {{ martlet_certs_path | quote }} --force --yes
-        --node {{ inventory_hostname | quote }}={{ martlet_address_of_host }} --member-id {{ martlet_member }}
-      changed_when: true
-
-- name: Copy the certificates
-  ansible.builtin.import_tasks: certificates.yml
+  register: martlet_added
+  # An interrupted run may have added it.
+  failed_when:
+    - martlet_added.rc != 0
+    - martlet_added.stderr is not search('Peer URLs already exists') or martlet_plan.unstarted | length != 1
+  changed_when: martlet_added.rc == 0
 
 - name: Start the node
   ansible.builtin.script: martlet-node activate next

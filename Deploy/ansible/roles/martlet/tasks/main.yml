@@ -1,36 +1,22 @@
 - name: Check the hosts, the variables and the tarball
   ansible.builtin.import_tasks: survey.yml
 
-- name: Create the CAs and the first certificates
+- name: Create the CAs
   when: martlet_survey.founding
   delegate_to: localhost
   become: false
+  run_once: true # noqa: run-once[task]
   block:
     - name: Create the CAs
       ansible.builtin.command:
-        cmd: "{{ martlet_cli }} certs init --dir {{ martlet_certs_path | quote }}"
+        cmd: "{{ martlet_cli }} certs init --dir {{ martlet_dir }}"
         creates: "{{ martlet_certs_path }}/client-ca.pem"
-      run_once: true # noqa: run-once[task]
 
     - name: Issue the admin's certificate
       ansible.builtin.command:
-        cmd: "{{ martlet_cli }} certs issue --dir {{ martlet_certs_path | quote }} --client admin"
+        cmd: "{{ martlet_cli }} certs issue --dir {{ martlet_dir }} --client admin"
         creates: "{{ martlet_certs_path }}/clients/admin.pem"
-      run_once: true # noqa: run-once[task]
-
-    - name: Issue a founder's certificates
-      ansible.builtin.command:
-        cmd: >-
-          {{ martlet_cli }} certs issue --dir {{ martlet_certs_path | quote }}
-          --node {{ inventory_hostname | quote }}={{ martlet_address_of_host }}
-        creates: "{{ martlet_certs_path }}/nodes/{{ inventory_hostname }}/peer.pem"
-
-- name: Refuse certificates that would cut off a node
-  ansible.builtin.fail:
-    msg: "{{ martlet_problem }}"
-  vars:
-    martlet_problem: "{{ martlet_survey | martlet_tls_problem(martlet_certs_path) }}"
-  when: not (martlet_survey.founding and ansible_check_mode) and martlet_problem != ''
+      when: martlet_survey.security == 'certificate'
 
 - name: Put the release beside the running one
   when: martlet_release not in martlet_host.releases
@@ -45,11 +31,6 @@
     - name: Unpack the tarball
       ansible.builtin.script: >-
         martlet-node unpack {{ martlet_tarball | expanduser | realpath | basename | quote }} {{ martlet_release }}
-
-# Before the cluster is asked, so that a run can replace certificates that have expired.
-- name: Copy the certificates
-  ansible.builtin.import_tasks: certificates.yml
-  when: martlet_host.has_data or (martlet_survey.founding and not ansible_check_mode)
 
 - name: Start a node that has stopped
   ansible.builtin.systemd_service:
@@ -82,6 +63,18 @@
   ansible.builtin.fail:
     msg: "{{ martlet_plan.problem }}"
   when: martlet_plan.problem != ''
+
+- name: Copy the CAs, with which the node issues its certificates
+  ansible.builtin.copy:
+    src: "{{ martlet_certs_path }}/{{ item }}"
+    dest: "{{ martlet_plan.ca_dir }}/"
+    group: martlet
+    directory_mode: "0750"
+    mode: "0640"
+  loop: [peer-ca.pem, peer-ca.key, client-ca.pem, client-ca.key]
+  when: martlet_plan.ca_dir != '' and martlet_plan.action != 'keep' and not ansible_check_mode
+  # --diff would print the keys.
+  diff: false
 
 - name: Write the next settings
   ansible.builtin.copy:

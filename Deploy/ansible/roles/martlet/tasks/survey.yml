@@ -11,6 +11,7 @@
       address: "{{ martlet_address | default(none) }}"
       certs: "{{ martlet_certs_path }}"
       group: "{{ martlet_group }}"
+      security: "{{ martlet_security }}"
       settings: "{{ martlet_settings }}"
       canary_seconds: "{{ martlet_canary_seconds }}"
       wait_seconds: "{{ martlet_wait_seconds }}"
