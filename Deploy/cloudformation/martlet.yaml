@@ -36,6 +36,11 @@ Parameters:
     Type: String
     Description: The tarball's line of SHA256SUMS, without the file name.
     AllowedPattern: '[0-9a-fA-F]{64}'
+  Security:
+    Type: String
+    Description: password gives TLS and required logins. With none, ClientCidr can read and delete everything.
+    AllowedValues: [password, none]
+    Default: password
 
 Resources:
   Bucket:
@@ -49,19 +54,20 @@ Resources:
         IgnorePublicAcls: true
         RestrictPublicBuckets: true
 
+  # Never give this secret a value here: a stack update would overwrite the one that n1 wrote.
   AdminSecret:
     Type: AWS::SecretsManager::Secret
     DeletionPolicy: Retain
     UpdateReplacePolicy: Retain
     Properties:
-      Description: Martlet's CAs and admin certificate, which n1 writes and no node can read.
+      Description: Martlet's CAs and its admin's first login, which n1 writes.
 
   NodeSecret:
     Type: AWS::SecretsManager::Secret
     DeletionPolicy: Delete
     UpdateReplacePolicy: Delete
     Properties:
-      Description: The certificates that Martlet's nodes fetch at their first boot.
+      Description: What Martlet's nodes fetch at their first boot.
 
   Role:
     Type: AWS::IAM::Role
@@ -269,30 +275,35 @@ Resources:
             mountpoint -q /var/lib/martlet || mount /dev/sdf /var/lib/martlet
             chown -R martlet:martlet /var/lib/martlet
 
-            # publish SECRET FOLDER: the keys pass through a pipe, and so stay out of process lists and logs.
+            # The keys pass through pipes, and so stay out of process lists and logs.
             publish() {
-              tar -cz -C certs "$2" | base64 -w0 |
+              tar -cz -C certs . | base64 -w0 |
                 aws secretsmanager put-secret-value --secret-id "$1" --secret-string file:///dev/stdin >/dev/null
+            }
+            fetch() {
+              aws secretsmanager get-secret-value --secret-id ${NodeSecret} --query SecretString --output text |
+                base64 -d | tar -xz -C /etc/martlet/ca
             }
             if [[ $name == n1 ]]; then
               if [[ ! -e certs ]]; then
                 rm -rf partial
                 martlet certs init --dir partial
-                martlet certs issue --dir partial --node n1=$n1 --node n2=$n2 --node n3=$n3 --client admin
+                (umask 077 && head -c 24 /dev/urandom | base64 | tr +/ xy >partial/admin.txt)
                 sync -f partial
                 mv partial certs
               fi
-              retry publish ${AdminSecret} .
-              retry publish ${NodeSecret} nodes
+              retry publish ${AdminSecret}
+              retry publish ${NodeSecret}
             fi
-            fetch() {
-              aws secretsmanager get-secret-value --secret-id ${NodeSecret} --query SecretString --output text |
-                base64 -d | tar -xz -C /etc/martlet/tls --strip-components 2 nodes/$name
-            }
-            install -d -m 700 /etc/martlet/tls
+            install -d -m 700 /etc/martlet/ca
             retry fetch
-            chown -R martlet /etc/martlet/tls
+            chown -R martlet /etc/martlet/ca
 
+            mode=${Security}
+            security="ca-dir: /etc/martlet/ca
+            initial-admin-password-file: /etc/martlet/ca/admin.txt
+            listener: protocol=http,name=admin,address=$address:8443,tls=on"
+            [[ $mode != none ]] || security='allow-anonymous: all'
             cat >/etc/martlet/martlet.yaml <<END
             name: $name
             rack: $zone
@@ -302,14 +313,7 @@ Resources:
             kafka: $address:9092
             resp: $address:6379
             http: $address:8080
-            listener: protocol=http,name=admin,address=$address:8443,tls=on
-            cert-file: /etc/martlet/tls/server.pem
-            key-file: /etc/martlet/tls/server.key
-            client-ca-file: /etc/martlet/tls/client-ca.pem
-            peer-cert-file: /etc/martlet/tls/peer.pem
-            peer-key-file: /etc/martlet/tls/peer.key
-            peer-ca-file: /etc/martlet/tls/peer-ca.pem
-            peer-verify-member-id: true
+            $security
             object-store: s3://${Bucket}/data
             object-store-region: ${AWS::Region}
             object-store-auth: instance
@@ -320,8 +324,8 @@ Resources:
             systemctl daemon-reload
             systemctl enable --now martlet
             retry curl --fail --silent --max-time 5 --noproxy '*' http://$address:8080/readyz
-            [[ $name != n1 ]] || retry martlet cluster secure --admin admin --yes --endpoints $n1:2379 \
-              --cacert certs/client-ca.pem --cert certs/clients/admin.pem --key certs/clients/admin.key
+            sync -f /var/lib/martlet
+            rm /etc/martlet/ca/admin.txt
             touch "$work/done"
 
 Outputs:
@@ -329,7 +333,7 @@ Outputs:
     Description: The etcd endpoints. Kafka is on port 9092, and Redis on 6379, of the same addresses.
     Value: !Sub "${Interface1.PrimaryPrivateIpAddress}:2379,${Interface2.PrimaryPrivateIpAddress}:2379,${Interface3.PrimaryPrivateIpAddress}:2379"
   AdminSecret:
-    Description: The secret with the CAs and the admin's certificate, as a tarball in base64.
+    Description: The secret with the CAs and the admin's first login, as a tarball in base64.
     Value: !Ref AdminSecret
   Bucket:
     Description: The bucket for tiered records and backups.

@@ -137,8 +137,9 @@ def test_the_boot_script_founds_one_secured_cluster(tmp_path):
             assert "PRIVATE KEY" not in boot.finish(900) and "H4sI" not in boot.log
             assert f"UniqueId={host.name}&Status=SUCCESS" in stack.moto.log
             assert host.shell("findmnt -no FSTYPE /var/lib/martlet").stdout == "ext4\n"
-            keys = host.shell("find /etc /var -name '*.key' -printf '%p %m\\n' | sort").stdout
-            assert keys == "/etc/martlet/tls/peer.key 600\n/etc/martlet/tls/server.key 600\n"
+            found = "find /etc /var '(' -name '*.key' -o -name admin.txt ')' -printf '%p %m\\n' | sort"
+            keys = host.shell(found).stdout
+            assert keys == "/etc/martlet/ca/client-ca.key 600\n/etc/martlet/ca/peer-ca.key 600\n"
 
         certs = tmp_path / "certs"
         certs.mkdir()
@@ -153,6 +154,8 @@ def test_the_boot_script_founds_one_secured_cluster(tmp_path):
         assert racks == {"n1": "eu-west-1a", "n2": "eu-west-1b", "n3": "eu-west-1c"}
         admin("kv", "put", "color", "blue")
         admin("backup", "create")
+        console = f"https://{hosts[1].address}:8443/"
+        lan.network.run("curl", "--fail", "--noproxy", "*", "--cacert", certs / "client-ca.pem", console)
         assert "backups/" in stack.aws(f"s3 ls s3://{stack.outputs['Bucket']}/data/")
 
         start = hosts[0].shell("systemctl show -P InvocationID martlet").stdout
