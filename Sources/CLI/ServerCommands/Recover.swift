@@ -16,7 +16,7 @@ struct Recover: AsyncParsableCommand {
         discussion: """
             Run it on one survivor with the settings of 'martlet start', while all nodes are stopped. \
             It keeps the most recent copy of each keyspace, partition and coordinator, and of the \
-            metadata. If it is interrupted, repeat it. See docs/operations/lost-quorum.md.
+            metadata. If it is interrupted, repeat it. See docs/operations/recovery.md#lost-quorum.
             """
     )
 

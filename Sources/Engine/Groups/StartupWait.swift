@@ -48,9 +48,10 @@ public enum StartupWait: Sendable, Equatable {
             "\(Self.connect); if they have left the cluster since, remove this member, add it "
                 + "again, and start it with an empty --data-dir"
         case .diskConfirmation, .leader:
-            "\(Self.connect); if a majority is lost, see docs/operations/lost-quorum.md"
-        case .diskSpace: "free space on the data's volume; see docs/operations/disk-full.md"
-        case .repair: "start any nodes that are down; see docs/operations/damaged-data.md"
+            "\(Self.connect); if a majority is lost, see docs/operations/recovery.md#lost-quorum"
+        case .diskSpace:
+            "free space on the data's volume; see docs/operations/recovery.md#disk-full"
+        case .repair: "start any nodes that are down; see docs/operations/recovery.md#damaged-data"
         case .metadata, .keyspace:
             "a large copy takes time; if it does not advance, see 'martlet cluster health' and the "
                 + "leader's log"

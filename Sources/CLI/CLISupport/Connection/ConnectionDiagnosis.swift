@@ -29,7 +29,7 @@ struct ConnectionDiagnosis {
                 cause: "\(other) and \(failure.endpoint) have different cluster identities: an "
                     + "address is wrong, or a node was started on an empty data directory",
                 fix: "run 'martlet cluster status' with each address alone, then correct "
-                    + "\(settings.endpointsOption) or stop that node; see docs/operations/node-lost.md"
+                    + "\(settings.endpointsOption) or stop that node; see docs/operations/recovery.md#failed-node"
             )
         case .closed, .unexpectedResponse, .timedOut, .tls:
             return await probe(failure.endpoint) ?? unexplained(failure)

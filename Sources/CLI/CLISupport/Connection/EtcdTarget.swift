@@ -104,7 +104,7 @@ package struct EtcdTarget {
         case .noSpace where status.shortage == .memory:
             "\(compaction); or add memory to the node that 'martlet doctor' names"
         case .noSpace where status.shortage == .disk:
-            "free space on the node that 'martlet doctor' names; see docs/operations/disk-full.md"
+            "free space on the node that 'martlet doctor' names; see docs/operations/recovery.md#disk-full"
         case .noSpace:
             "\(compaction) and 'martlet alarm clear'; a tenant also has a storage quota: martlet quota list"
         case .permissionsChanged:

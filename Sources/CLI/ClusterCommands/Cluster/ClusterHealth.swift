@@ -48,7 +48,7 @@ extension Cluster {
                         failure: "no endpoint can report the cluster's health",
                         cause: reason,
                         fix: "start the other nodes, or ask one with --endpoints; if a log reports "
-                            + "damage, see docs/operations/damaged-data.md"
+                            + "damage, see docs/operations/recovery.md#damaged-data"
                     )
                 }
                 if error.isFromTwoClusters { failure.exitCode = .degraded }

@@ -44,7 +44,7 @@ struct SurvivorLogs {
         guard !silent.isEmpty else { return }
         notes.append(
             "the logs of \(LossPlan.excerpt(of: silent)) were not compared; "
-                + "see docs/operations/lost-quorum.md"
+                + "see docs/operations/recovery.md#lost-quorum"
         )
     }
 

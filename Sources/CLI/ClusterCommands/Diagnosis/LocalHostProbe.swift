@@ -53,7 +53,7 @@ struct LocalHostProbe {
     }
 
     private var fileSystemProblem: Verdict? {
-        let fix = "use a local ext4 or XFS file system; see docs/operations/system-requirements.md"
+        let fix = "use a local ext4 or XFS file system; see docs/operations/capacity.md"
         let risk: RiskyFileSystem?
         do {
             risk = try RiskyFileSystem(of: directory)

@@ -79,7 +79,7 @@ struct JoinExchange {
             case .rejected(.conflict, _):
                 (
                     .failure,
-                    "give another --name or --host; if that member is lost, see docs/operations/node-lost.md"
+                    "give another --name or --host; if that member is lost, see docs/operations/recovery.md#failed-node"
                 )
             case .unreachable where !error.isTransient:
                 (

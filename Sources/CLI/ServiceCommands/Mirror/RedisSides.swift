@@ -113,7 +113,7 @@ struct RedisSides: Sendable {
         _ failure: String,
         _ body: () async throws -> Value
     ) async throws -> Value {
-        let fix = "see docs/operations/migrate-from-redis.md"
+        let fix = "see docs/operations/migrate.md#from-redis"
         do {
             return try await body()
         } catch let error as RedisError {

@@ -3,7 +3,7 @@ internal import MartletRaftCore
 internal import MartletStorage
 internal import MartletStreams
 
-/// Applies the node's `DiskReserve` to a shard's groups; docs/operations/disk-full.md describes the policy.
+/// Applies the node's `DiskReserve` to a shard's groups; docs/operations/recovery.md#disk-full describes the policy.
 ///
 /// Only admission depends on free space, so replicas still apply every command identically.
 public final class DiskSpaceGuard {

@@ -55,7 +55,7 @@ enum ErrorMapping {
             case .tooLarge(let bytesMax): "its response has more than \(bytesMax) bytes of values"
             case .evicted, .unreadable:
                 "this member cannot read a value for its response; run 'martlet doctor' "
-                    + "(docs/operations/damaged-data.md)"
+                    + "(docs/operations/recovery.md#damaged-data)"
             }
         return GRPCStatus(
             reason: .responseLost,
@@ -83,7 +83,7 @@ enum ErrorMapping {
     static let unreadableValue = GRPCStatus(
         reason: .unavailable,
         "martlet: this member cannot read a value from its disk; retry the request or use another "
-            + "member, and run 'martlet doctor' (docs/operations/damaged-data.md)"
+            + "member, and run 'martlet doctor' (docs/operations/recovery.md#damaged-data)"
     )
 
     static func status(of refusal: AccessRefusal) -> GRPCStatus {
@@ -235,7 +235,7 @@ enum ErrorMapping {
         reason: .unavailable,
         etcd: "the keyspace is halted: this node's replica is damaged, and there is no "
             + "leader to repair it; start the nodes with intact replicas, or restore a snapshot "
-            + "(docs/operations/damaged-data.md)"
+            + "(docs/operations/recovery.md#damaged-data)"
     )
 
     /// Nobody joins a keyspace without a leader, and a member votes in all of them.
@@ -250,7 +250,7 @@ enum ErrorMapping {
             .failedPrecondition,
             "martlet: the keyspace \(keyspace.name) is halted by damaged data and cannot add a "
                 + "member: start the nodes with intact replicas, or \(removal); "
-                + "see docs/operations/damaged-data.md"
+                + "see docs/operations/recovery.md#damaged-data"
         )
     }
 

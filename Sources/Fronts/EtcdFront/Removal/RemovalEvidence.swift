@@ -19,7 +19,7 @@ struct RemovalEvidence {
 
     private static let copyFix =
         "copy its objects to a store that the other nodes use, as in "
-        + "docs/operations/remove-node.md#objects-on-the-node"
+        + "docs/operations/scale.md#objects-on-the-node"
 
     private static let comparisonFix =
         "try again later; the nodes read the objects in the background, and "
@@ -71,7 +71,7 @@ struct RemovalEvidence {
                 "damaged-replicas",
                 "\(name) may have the only intact copy of \(damagedGroups.abridged())",
                 fix: "keep all nodes running until 'martlet doctor' reports no damage, "
-                    + "or see docs/operations/damaged-data.md"
+                    + "or see docs/operations/recovery.md#damaged-data"
             )
         }
         switch holdings {

@@ -21,7 +21,8 @@ extension NodeConfiguration {
             cause:
                 "\(markerFile) exists, so the data's volume is probably not mounted or was lost; "
                 + "starting now would found a second, empty cluster",
-            fix: "mount the volume, or replace the node as in docs/operations/node-lost.md; "
+            fix:
+                "mount the volume, or replace the node as in docs/operations/recovery.md#failed-node; "
                 + "to found a new cluster on purpose, stop all old nodes and delete \(markerFile)"
         )
     }

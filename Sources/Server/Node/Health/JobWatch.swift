@@ -81,7 +81,7 @@ struct JobWatch: Sendable {
             return Condition(.certificates, .warning, finding, fix: error.fix)
         }
         board.set(.tlsFiles, to: files)
-        let fix = "check the issuer's key set; see docs/operations/oidc.md"
+        let fix = "check the issuer's key set; see docs/operations/users.md#oidc"
         let keys = await tokens?.keyProblem().map {
             Condition(.keyService, .warning, "cannot load the OIDC keys: \($0)", fix: fix)
         }

@@ -54,7 +54,7 @@ final class NodeHealthService: Sendable {
     /// Tiering repeats a warning at least every minute while its cause lasts.
     func observing(_ tiering: TieringSettings) -> TieringSettings {
         var settings = tiering
-        let page = "see docs/operations/tiered-storage.md"
+        let page = "see docs/operations/object-store.md#tiered-storage"
         settings.warn = { [board] problem in
             tiering.warn(problem)
             let fix = "check --object-store and its credentials; \(page)"
@@ -100,7 +100,7 @@ extension ConditionBoard {
         let finding = "a checksum of stored data failed in the last hour"
         let fix =
             "start any nodes that are down, then check this one's log and replace its disk; "
-            + "see docs/operations/damaged-data.md"
+            + "see docs/operations/recovery.md#damaged-data"
         raise(.damage, Condition(.integrity, .critical, finding, fix: fix), forMinutes: 60)
     }
 }

@@ -39,7 +39,7 @@ extension ForcedRecovery {
             cause: "other members are running at \(addresses)",
             fix: hasQuorum
                 ? "start the node without --force-new-cluster; to abandon those members, stop them first"
-                : "stop them, and include their data as in docs/operations/lost-quorum.md"
+                : "stop them, and include their data as in docs/operations/recovery.md#lost-quorum"
         )
     }
 }

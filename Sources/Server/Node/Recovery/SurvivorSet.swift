@@ -40,7 +40,8 @@ struct SurvivorSet {
             throw CLIError(
                 failure: "cannot recover a cluster from \(own.directory.path)",
                 cause: "\(error)",
-                fix: "use other survivors or restore a backup; see docs/operations/lost-quorum.md"
+                fix:
+                    "use other survivors or restore a backup; see docs/operations/recovery.md#lost-quorum"
             )
         }
     }

@@ -76,7 +76,7 @@ extension CLIError {
         CLIError(
             failure: "the cluster rejected this node's data directory",
             cause: reason,
-            fix: "see docs/operations/node-lost.md",
+            fix: "see docs/operations/recovery.md#failed-node",
             kind: .final
         )
     }
@@ -127,14 +127,15 @@ extension DataDirectoryError {
             CLIError(
                 failure: "\(path) has \(recorded) shards, but --shards is \(requested)",
                 cause: "the shard count of a data directory can only be increased",
-                fix: "omit --shards, or replace the node; see docs/operations/shards.md"
+                fix: "omit --shards, or replace the node; see docs/operations/capacity.md#shards"
             )
         case .unknownShard(let folder, let recorded):
             CLIError(
                 failure:
                     "\(folder) does not belong here: node.json records \(Count.of(recorded, "shard"))",
                 cause: "node.json is an older copy, or the folder was copied from another node",
-                fix: "restore the node.json that matches the data; see docs/operations/shards.md"
+                fix:
+                    "restore the node.json that matches the data; see docs/operations/capacity.md#shards"
             )
         case .refused(let path, let reason):
             .refusedDisk("\(path): \(reason)")

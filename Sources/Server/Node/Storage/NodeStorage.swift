@@ -86,7 +86,7 @@ struct NodeStorage: Sendable {
                 cause: "it has damaged data, so not all of its groups are known",
                 fix: "start with --shards \(shards.count) until the node is repaired "
                     + "and a start no longer reports corrupt data, or replace the node; "
-                    + "see docs/operations/shards.md"
+                    + "see docs/operations/capacity.md#shards"
             )
         }
         do throws(DataDirectoryError) {

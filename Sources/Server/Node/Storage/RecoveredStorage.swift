@@ -99,7 +99,7 @@ struct RecoveredStorage: Sendable {
                 ?? CLIError(
                     failure: "cannot recover from \(plan.directory.path)",
                     cause: "\(error)",
-                    fix: "do not change the directory; see docs/operations/damaged-data.md"
+                    fix: "do not change the directory; see docs/operations/recovery.md#damaged-data"
                 )
         }
     }

@@ -98,7 +98,7 @@ public struct StoredNode: Sendable {
             fix: isCopy
                 ? "stop its node, and copy the whole data directory again"
                 : hasPeers
-                    ? "put the current folder back, or replace the node; see docs/operations/shards.md"
+                    ? "put the current folder back, or replace the node; see docs/operations/capacity.md#shards"
                     : "put the current folder back, or start with an empty data directory and restore "
                         + "a backup; see docs/operations/backup.md",
             kind: .final

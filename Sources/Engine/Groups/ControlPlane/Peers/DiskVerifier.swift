@@ -98,7 +98,7 @@ public final class DiskVerifier {
                 "was wiped or replaced: node \(node) knows this node with a different one. If you are "
                     + "rebuilding the cluster under the same names, stop all of its old nodes, and start "
                     + "this one with an empty --data-dir again. If a majority was wiped, keep that node's "
-                    + "data and see docs/operations/lost-quorum.md"
+                    + "data and see docs/operations/recovery.md#lost-quorum"
             )
         }
         let journal =

@@ -77,7 +77,7 @@ extension ShardEvent {
             LogRecord(
                 .error,
                 "the group is halted: this replica is damaged and has no leader to repair it; start"
-                    + " the nodes with intact replicas, or see docs/operations/damaged-data.md",
+                    + " the nodes with intact replicas, or see docs/operations/recovery.md#damaged-data",
                 [.group(group)]
             )
         case .repaired(let group, let index), .snapshotRestored(let group, let index):
@@ -89,7 +89,7 @@ extension ShardEvent {
         case .erasureOverdue(let groups):
             LogRecord(
                 .warn,
-                "deleted data was not erased within --erase-after; see docs/operations/erasure.md",
+                "deleted data was not erased within --erase-after; see docs/operations/encryption.md#erasure",
                 [.text("groups", groups.map { "\($0)" }.joined(separator: ","))]
             )
         case .storageIsFull(let path):
@@ -167,7 +167,7 @@ extension RecordRepairStep {
             case .lost:
                 (
                     .error,
-                    "records are lost: no replica has an intact copy; see docs/operations/damaged-data.md"
+                    "records are lost: no replica has an intact copy; see docs/operations/recovery.md#damaged-data"
                 )
             case .abandoned:
                 (.warn, "the loss of records is accepted; consumers skip their offsets")

@@ -27,7 +27,8 @@ struct ShardConditions {
         if !halted.isEmpty {
             let names = halted.map(image.name(of:)).abridged(to: Format.namedMax)
             let finding = "damaged, with no leader to repair from: \(names)"
-            let fix = "start the nodes with intact replicas, or see docs/operations/damaged-data.md"
+            let fix =
+                "start the nodes with intact replicas, or see docs/operations/recovery.md#damaged-data"
             found.append(Condition(.integrity, .critical, finding, fix: fix))
         }
         found += shard.partitions.repairs.findings.prefix(Self.damagedRangesListedMax).map(damage)
@@ -63,7 +64,7 @@ struct ShardConditions {
         if alarms.isCorrupt {
             let fix =
                 "run 'martlet alarm clear --keyspace \(name) --corrupt' once the data is verified; "
-                + "see docs/operations/damaged-data.md"
+                + "see docs/operations/recovery.md#damaged-data"
             return condition(.critical, "rejects writes: it has the CORRUPT alarm", fix)
         }
         // A partition has no quota, and only a restore imports into it.
@@ -97,7 +98,7 @@ struct ShardConditions {
             .integrity,
             .critical,
             "\(subject) are \(state)",
-            fix: "\(fix); see docs/operations/damaged-data.md"
+            fix: "\(fix); see docs/operations/recovery.md#damaged-data"
         )
         .about(subject, of: TenantName.split(records.topic)?.tenant ?? TenantName.ofDefault)
     }
@@ -140,7 +141,7 @@ struct ShardConditions {
             .integrity,
             .critical,
             finding,
-            fix: "\(fix); see docs/operations/damaged-data.md"
+            fix: "\(fix); see docs/operations/recovery.md#damaged-data"
         )
         .about(stored: stored)
     }

@@ -34,12 +34,14 @@ extension Checks {
             return Verdict(
                 .critical,
                 "\(finding): \(outage) or unreachable",
-                fix: "start or reconnect them; if they are lost, see docs/operations/lost-quorum.md"
+                fix:
+                    "start or reconnect them; if they are lost, see docs/operations/recovery.md#lost-quorum"
             )
         }
         guard down.isEmpty else {
             let margin = spare == 0 ? "one more failure loses the quorum" : "\(spare) more can fail"
-            let fix = "start or replace \(facts.names(down)); see docs/operations/node-lost.md"
+            let fix =
+                "start or replace \(facts.names(down)); see docs/operations/recovery.md#failed-node"
             return Verdict(.warning, "\(outage); \(margin)", fix: fix)
         }
         guard added.isEmpty else {
@@ -60,8 +62,8 @@ extension Checks {
         let down = facts.names(facts.downMembers)
         let repair =
             facts.hasControlLeader == false
-            ? "start \(down); see docs/operations/lost-quorum.md"
-            : "start or replace \(down); see docs/operations/node-lost.md"
+            ? "start \(down); see docs/operations/recovery.md#lost-quorum"
+            : "start or replace \(down); see docs/operations/recovery.md#failed-node"
         let fix =
             facts.downMembers.isEmpty
             ? "see 'martlet cluster health' for the lagging replicas, and 'martlet cluster moves'"
@@ -80,7 +82,9 @@ extension Checks {
         for member in facts.answers ?? [] {
             guard let count = member.report?.host?.damagedGroups, count > 0 else { continue }
             let finding = "\(member.name) has \(Format.count(count, "damaged replica"))"
-            problems.append(Verdict(.warning, finding, fix: "see docs/operations/damaged-data.md"))
+            problems.append(
+                Verdict(.warning, finding, fix: "see docs/operations/recovery.md#damaged-data")
+            )
         }
         if health.underReplicated > 0 {
             let names = health.unhealthy.filter { !$0.isLeaderless }.map(\.name)
@@ -137,7 +141,7 @@ extension Checks {
             let finding = "feature level \(upgrade.level) is too old for a rolling upgrade"
             return Verdict(.warning, finding, fix: fix)
         }
-        let fix = "finish the rolling upgrade; see docs/operations/rolling-restart.md#upgrades"
+        let fix = "finish the rolling upgrade; see docs/operations/upgrade.md"
         let versions = Dictionary(
             grouping: (facts.answers ?? []).filter { $0.report?.host != nil },
             by: { $0.report?.host?.version ?? "" }

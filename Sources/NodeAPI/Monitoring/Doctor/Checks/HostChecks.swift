@@ -41,7 +41,7 @@ extension HostReport {
         let limit = thresholds.fsyncMilliseconds
         let fix =
             "move the data directory to a faster or dedicated disk; "
-            + "see docs/operations/system-requirements.md"
+            + "see docs/operations/capacity.md"
         let hasPercentile = fsync.count >= Self.syncsForPercentileMin
         let value = Double(hasPercentile ? fsync.p99Us : fsync.medianUs) / 1_000
         let pending = Double(fsync.pendingUs) / 1_000
@@ -63,7 +63,7 @@ extension HostReport {
         let fix =
             "enlarge the disk, or find the largest topics with 'martlet topic list' and run "
             + "'martlet topic trim TOPIC --before 1d', or compact the largest keyspaces; "
-            + "see docs/operations/disk-full.md"
+            + "see docs/operations/recovery.md#disk-full"
         let space = disk.map {
             "\(Format.bytes($0.freeBytes)) of \(Format.bytes($0.totalBytes)) free"
         }
@@ -120,7 +120,7 @@ extension HostReport {
     var descriptorsVerdict: HostVerdict {
         let fix =
             "raise the limit to 65536 (LimitNOFILE, ulimit -Hn or prlimit), or close idle clients; "
-            + "see docs/operations/system-requirements.md#open-files"
+            + "see docs/operations/capacity.md#open-files"
         guard let openFiles, let limit = openFilesLimit, limit > 0 else {
             let finding = "cannot count its open files: none may be left, or /proc is not mounted"
             return HostVerdict(verdict: Verdict(.unknown, finding, fix: fix))

@@ -67,7 +67,7 @@ extension Checks {
         return Verdict(
             .warning,
             "automatic deletion is paused, so disks can fill up",
-            fix: "martlet cluster deletion status; see docs/operations/after-recovery.md"
+            fix: "martlet cluster deletion status; see docs/operations/recovery.md#after-a-recovery"
         )
     }
 
