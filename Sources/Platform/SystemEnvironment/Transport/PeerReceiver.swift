@@ -261,7 +261,7 @@ final class PeerReceiver: ChannelInboundHandler {
         case .foreign?:
             let reason =
                 "ignoring node \(node.hex): it was wiped, or belongs to another cluster with the same "
-                + "node names; see docs/operations/after-recovery.md"
+                + "node names; see docs/operations/recovery.md#after-a-recovery"
             office.refused(reason, from: context.remoteAddress)
         }
         return true

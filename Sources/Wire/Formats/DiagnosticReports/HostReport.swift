@@ -14,7 +14,7 @@ public struct HostReport: Codable, Sendable, Equatable {
     /// Nil if the file system cannot be measured, or reports no size.
     public var disk: DiskReport?
 
-    /// `normal`, `low` or `exhausted`, as docs/operations/disk-full.md describes.
+    /// `normal`, `low` or `exhausted`, as docs/operations/recovery.md#disk-full describes.
     public var diskPressure = "normal"
 
     /// Whether a journal write has failed for lack of space, so that all writes are rejected.
