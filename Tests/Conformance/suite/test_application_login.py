@@ -1,6 +1,7 @@
 """`martlet user create --prefix`: the printed settings work as pasted, and only inside the prefix."""
 
 import json
+import signal
 from contextlib import closing
 from types import SimpleNamespace
 
@@ -137,6 +138,26 @@ def test_a_watch_ends_when_its_prefix_is_withdrawn(site):
     site.root.etcdctl("put", "shop-w", "2")
     with pytest.raises(grpc.RpcError):
         next(responses)
+
+
+@pytest.mark.long
+def test_a_lagging_replica_protects_the_keys_of_a_lease(make_cluster):
+    site = Tenants(make_cluster(3, secured=True, start=False))
+    password = json.loads(create(site.root, "app", "-o", "json").stdout)["password"]
+    leader = site.cluster.leader()
+    follower = next(node for node in site.cluster.nodes if node is not leader)
+    root, app = site.root.etcd(leader), Account(site.cluster, "app", password).etcd(follower)
+    wait_until(lambda: app.put(b"shop-a", b"1"), "the grant", ignore=grpc.RpcError)
+    for lease in range(1, 11):
+        root.lease.LeaseGrant(rpc.LeaseGrantRequest(ID=lease, TTL=600))
+        follower.process.freeze()
+        root.put(b"other", b"secret", lease=lease)
+        calls = [
+            app.lease.LeaseTimeToLive.future(rpc.LeaseTimeToLiveRequest(ID=lease, keys=True)),
+            app.lease.LeaseRevoke.future(rpc.LeaseRevokeRequest(ID=lease)),
+        ]
+        follower.process.send_signal(signal.SIGCONT)
+        assert [call.code() for call in calls] == [grpc.StatusCode.PERMISSION_DENIED] * 2
 
 
 @pytest.mark.parametrize("words", [["*", "--prefix", "a"], ["a", "--prefix", ""], ["a", "--prefix", "a*"]])

@@ -286,6 +286,8 @@ def test_the_guide(tmp_path):
             machines.run_step(step)
         wait_until(lambda: machines.run_step(status), "plain text to be unused", ignore=AssertionError)
         machines.follow("secure", "Require authentication")
+        refused = machines.shell("martlet cluster token create", check=False)
+        assert refused.returncode != 0 and "--allow-plaintext" in refused.stdout + (refused.stderr or "")
         restart_all()
         assert machines.shell("martlet kv get color --values-only").stdout == "blue\n"
         assert machines.shell("redis-cli -h 10.0.0.2 ping", check=False).returncode != 0

@@ -125,6 +125,28 @@ import Testing
         #expect(found == parts.map { Array($0.dropFirst(4)) })
         #expect(frames.heldBytes == 0)
     }
+
+    @Test func aLargeHeaderIsNotRepeatedForEachPartition() throws {
+        let partitions = (0..<100).map {
+            ProduceRequest.Partition(index: $0, records: RecordsPayload(["x"]))
+        }
+        var writer = KafkaWriter()
+        writer.request(
+            ProduceRequest(acks: 0, topics: [.init(name: "t", partitions: partitions)]),
+            KafkaRequestHeader(api: .produce, version: 9, correlationID: 1, clientID: "c")
+        )
+        // The header's empty list of tags becomes one tag of 2^20 bytes.
+        var body = Array(writer.joined().array.dropFirst(4))
+        body.replaceSubrange(
+            11...11,
+            with: [1, 0, 0x80, 0x80, 0x40] + [UInt8](repeating: 0, count: 1 << 20)
+        )
+        let length = withUnsafeBytes(of: Int32(body.count).bigEndian, Array.init)
+        var (frames, sizes) = (RequestFrames(), [Int]())
+        frames.produceBytesMax = 10_000
+        try (length + body).withUnsafeBytes { try frames.receive($0) { sizes.append($0.count) } }
+        #expect(sizes == [body.count])
+    }
 }
 
 @Suite struct ReplyQueueTests {

@@ -27,6 +27,9 @@
 {{- if gt (list $v.tls.existingCASecret $v.tls.existingSecret $v.tls.certManager.enabled | compact | len) 1 }}
 {{- $errors = append $errors "set only one of tls.existingCASecret, tls.existingSecret and tls.certManager.enabled" }}
 {{- end }}
+{{- if and (include "martlet.nodesIssue" .) (regexMatch "^v?0\\.[12]\\." (toString $v.image.tag)) }}
+{{- $errors = append $errors "nodes before 0.3.0 cannot issue or renew their certificates: use a later image.tag, or the chart of that release" }}
+{{- end }}
 {{- if eq $v.auth.clientCASecret (include "martlet.peerSecret" .) }}
 {{- $errors = append $errors "auth.clientCASecret is the peer Secret, so every client could act as a node: use another CA for clients" }}
 {{- end }}

@@ -49,8 +49,11 @@ extension ActiveCalls {
     ///
     /// A watch is checked by its handler, which rejects it without ending its stream.
     func admitsKeys(in message: @autoclosure () -> ByteSlice, of call: Call) -> Bool {
-        guard let permit = scope(of: call)?.permit else { return true }
-        let use: KeyUse
+        guard call.login == .server else { return true }
+        let grant = context.access.grant(of: call.caller, in: call.group)
+        var use = KeyUse.whole(grant.rights)
+        defer { if !call.method.streamsRequests { setKeyUse(use, of: call) } }
+        guard let permit = grant.keys?.permit else { return true }
         do throws(DecodeError) {
             let limits = context.settings.limits.raised(if: call.isLarge).txn
             guard let found = try KeyUse(message(), of: call.method, operationsMax: limits.total)
@@ -61,18 +64,20 @@ extension ActiveCalls {
             return false
         }
         guard let keyspace = requireMachine(call)?.keyspace else { return false }
-        do throws(KeyspaceError) {
-            switch use {
-            case .like(let request): try keyspace.authorize(request, with: permit)
-            case .lease(let id, let isWrite):
-                try keyspace.authorize(LeaseID(id), with: permit, isWrite: isWrite)
-            }
-            return true
-        } catch {
-            fail(call, error)
-            return false
-        }
+        guard let error = use.denial(by: permit, grant.rights, in: keyspace) else { return true }
+        fail(call, error)
+        return false
     }
+
+    /// Whether an admitted request is still in scope, by the current ACLs and the current keys of its lease.
+    func staysInScope(_ call: Call, _ grant: AccessControl.Grant) -> Bool {
+        guard let permit = grant.keys?.permit, let use = keyUse(of: call),
+            let keyspace = machine(call)?.keyspace
+        else { return true }
+        return use.denial(by: permit, grant.rights, in: keyspace) == nil
+    }
+
+    func isScoped(_ call: Call) -> Bool { scope(of: call) != nil }
 
     /// Whether the caller has no scope, or may read this range in it.
     func isInScope(_ key: ByteSlice, _ rangeEnd: ByteSlice, of call: Call) -> Bool {
@@ -90,13 +95,39 @@ extension ActiveCalls {
 }
 
 /// What a request does with keys.
-private enum KeyUse {
+enum KeyUse {
     /// It needs the same permissions as this transaction.
     case like(TxnRequest)
     case lease(Int64, isWrite: Bool)
 
+    /// Its keys were not examined, because the caller had these rights on all keys.
+    case whole(KeyspaceRights)
+
+    fileprivate func denial(
+        by permit: Permit,
+        _ wholeRights: KeyspaceRights,
+        in keyspace: Keyspace
+    ) -> KeyspaceError? {
+        do throws(KeyspaceError) {
+            switch self {
+            case .like(let request): try keyspace.authorize(request, with: permit)
+            case .lease(let id, let isWrite):
+                try keyspace.authorize(LeaseID(id), with: permit, isWrite: isWrite)
+            case .whole(let former):
+                guard wholeRights.isSuperset(of: former) else { throw .access(.permissionDenied) }
+            }
+            return nil
+        } catch {
+            return error
+        }
+    }
+
     /// Nil if the request names no key, or needs its rights in the whole keyspace.
-    init?(_ message: ByteSlice, of method: EtcdMethod, operationsMax: Int) throws(DecodeError) {
+    fileprivate init?(
+        _ message: ByteSlice,
+        of method: EtcdMethod,
+        operationsMax: Int
+    ) throws(DecodeError) {
         func one(_ operation: RequestOp) -> KeyUse { .like(TxnRequest(success: [operation])) }
         switch method {
         case .range, .rangeStream:

@@ -18,7 +18,7 @@ extension ActiveCalls {
             return isDeniedWithoutLogin(call) ? ErrorMapping.permissionDenied : nil
         }
         return context.pipeline.recheck(call.request.identity, grant.login, whileCatchingUp: true) {
-            policyAllows(call, grant)
+            policyAllows(call, grant) && staysInScope(call, grant)
         }.map { status(of: $0, grant) }
     }
 

@@ -123,6 +123,7 @@ final class ActiveCalls {
 
         /// Whether the call has read value files, which are deleted with its replica.
         var readsFiles = false
+        var keyUse: KeyUse?
 
         init(call: Call, origin: CallOrigin, arrivedAt: Instant) {
             self.call = call
@@ -257,6 +258,10 @@ final class ActiveCalls {
     func failAtNextCompletion(_ call: Call) { entries[call.id]?.isRaisingAlarm = true }
 
     func isRaisingAlarm(_ call: Call) -> Bool { entries[call.id]?.isRaisingAlarm == true }
+
+    func keyUse(of call: Call) -> KeyUse? { entries[call.id]?.keyUse }
+
+    func setKeyUse(_ use: KeyUse, of call: Call) { entries[call.id]?.keyUse = use }
 
     /// Whether the client is ready for more; if not, the handler's `resume` is called once it is.
     func isWritable(_ call: Call) -> Bool {

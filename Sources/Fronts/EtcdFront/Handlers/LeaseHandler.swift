@@ -43,6 +43,7 @@ final class LeaseHandler: MovableCallHandler {
     private let authenticator: Authenticator
     private var streams = SlotMap<KeepAliveStream>()
     private var pendingTimeToLive = SlotMap<LeaseTimeToLiveRequest>()
+    private var pendingRevocations = SlotMap<LeaseRevokeRequest>()
 
     init(_ calls: ActiveCalls, _ responses: ResponseWriter, _ authenticator: Authenticator) {
         self.calls = calls
@@ -64,7 +65,10 @@ final class LeaseHandler: MovableCallHandler {
             proposer.propose(call, .leaseGrant, request, growth: Keyspace.cost(of: request))
         case .leaseRevoke:
             guard let request: LeaseRevokeRequest = calls.decode(call, message) else { return }
-            proposer.propose(call, .leaseRevoke, request)
+            guard calls.isScoped(call) else { return proposer.propose(call, .leaseRevoke, request) }
+            // This replica may not know all keys of the lease yet; the read's completion checks them again.
+            pendingRevocations.insert(request, for: call.id)
+            calls.requestRead(call, of: call.group)
         case .leaseTimeToLive:
             guard let request: LeaseTimeToLiveRequest = calls.decode(call, message) else { return }
             pendingTimeToLive.insert(request, for: call.id)
@@ -100,6 +104,9 @@ final class LeaseHandler: MovableCallHandler {
             endIfFinished(call)
         case .readable where call.method == .leaseLeases: listLeases(call)
         case .readable where call.method == .leaseKeepAlive: retryDeniedRenewal(call)
+        case .readable where call.method == .leaseRevoke:
+            guard let request = pendingRevocations.remove(call.id) else { return }
+            proposer.propose(call, .leaseRevoke, request)
         case .readable:
             if let request = pendingTimeToLive.remove(call.id) { timeToLive(call, request) }
         default: calls.fail(call, ifFailed: result)
@@ -113,6 +120,7 @@ final class LeaseHandler: MovableCallHandler {
     func release(_ call: Call) {
         streams.remove(call.id)
         pendingTimeToLive.remove(call.id)
+        pendingRevocations.remove(call.id)
     }
 
     func handOver(_ call: Call) -> CallHandoff? {

@@ -15,6 +15,9 @@ struct ProduceSkimmer {
     /// The size of a split request's parts, unless a batch is larger.
     private static let partBytes = 1 << 20
 
+    /// Each part repeats the header and a topic's name, which must not multiply the request.
+    private static let repeatedBytesMax = partBytes / 8
+
     /// An array's count in the request, and the elements that have not begun yet.
     private struct Count {
         var field = 0..<0
@@ -32,6 +35,11 @@ struct ProduceSkimmer {
         var (topicStart, entryStart) = (0, 0)
 
         var isFlexible: Bool { version ?? 0 >= 9 }
+
+        var canSplit: Bool {
+            let repeated = topics.field.lowerBound + partitions.field.lowerBound - topicStart
+            return !expectsResponse && repeated <= ProduceSkimmer.repeatedBytesMax
+        }
 
         /// The length of an array or of records, as this version writes it.
         func length(_ count: Int) -> [UInt8] {
@@ -59,7 +67,7 @@ struct ProduceSkimmer {
             let (next, field, start) = try? Self.records(after: place, in: ByteSlice(body)),
             next.offset + removedCount <= length
         {
-            if !place.expectsResponse, next.offset > min(bytesMax, Self.partBytes) {
+            if place.canSplit, next.offset > min(bytesMax, Self.partBytes) {
                 removedCount += body.count
                 take(split(&body, before: next))
                 removedCount -= body.count

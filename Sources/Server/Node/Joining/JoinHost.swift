@@ -12,11 +12,13 @@ final class JoinHost: Sendable {
     private static let cachePeriod = Duration.seconds(1)
 
     private let directory: String?
+    private let allowsPlaintext: Bool
     private let advertised: Address?
     private let cache = Mutex<[AuthorityRole: Reading]>([:])
 
     init(_ node: NodeConfiguration) {
         directory = node.authority?.directory
+        allowsPlaintext = node.allowsPlaintext
         let listener = node.listeners(of: .http).first { $0.tls != nil && !$0.requiresLogin }
         advertised = listener.map(\.advertisedAddress).map { own in
             let host = own.isWildcard ? (node.peerAdvertised ?? node.peer)?.host : nil
@@ -35,6 +37,13 @@ final class JoinHost: Sendable {
     func authority(_ role: AuthorityRole) throws(APIError) -> StoredAuthority {
         guard let directory else {
             throw APIError(.conflict, "this node has no --ca-dir, so it cannot let others join")
+        }
+        // Anyone can make itself the admin of a cluster that is being secured, but must not get its keys.
+        guard !allowsPlaintext else {
+            throw APIError(
+                .conflict,
+                "this node has --allow-plaintext, so it cannot let others join"
+            )
         }
         let result = cache.withLock { cache in
             if let known = cache[role], .now < known.time + Self.cachePeriod { return known.result }

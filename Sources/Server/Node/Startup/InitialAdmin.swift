@@ -23,6 +23,7 @@ public final class InitialAdmin: Sendable {
     private let marker: String
 
     private static let retryInterval = Duration.milliseconds(100)
+    private static let warningInterval = Duration.seconds(10)
 
     init(_ configuration: NodeConfiguration) {
         password = configuration.initialAdminPassword
@@ -40,7 +41,16 @@ public final class InitialAdmin: Sendable {
     func start(on node: LocalNode, log: Log) {
         guard let password else { return }
         let work = Task { [self] in
-            while (try? await Self.secure(node, password: password, log: log)) == nil {
+            var nextWarning = ContinuousClock.now + Self.warningInterval
+            while true {
+                do {
+                    try await Self.secure(node, password: password, log: log)
+                    break
+                } catch  where .now >= nextWarning {
+                    nextWarning = .now + Self.warningInterval
+                    let message = "clients are refused until the initial admin is created"
+                    log.tell(LogRecord(.warn, message, [.text("error", "\(error)")]))
+                } catch {}
                 guard (try? await Task.sleep(for: Self.retryInterval)) != nil else { return }
             }
             // If this fails, the next start finds that the cluster has an admin.
