@@ -9,8 +9,10 @@ import pytest
 from harness import wait_until
 from harness.machines import NODES, Machines, guide
 
-PAGES = ("scale", "tenants", "acls", "backup", "upgrade", "rolling-restart", "restore", "lost-password")
+PAGES = ("scale", "tenants", "acls", "backup", "upgrade", "restore", "lost-password")
 OPEN = ("bootstrap", "Without TLS and logins")
+# test_removal_risks.py and test_scaling.py run these sections of scale.md.
+SCALE_ELSEWHERE = ("Remove a node", "Drain a node", "Watch and pause", "Change the replication factor")
 BOB = "--context acme --user acme/bob --password-file bob.txt"
 MEMBERS = "etcdctl member list --dial-timeout=30s --command-timeout=30s"
 ON_N1 = "--context '' --endpoints 10.0.0.1:2379 --cacert /etc/martlet/ca/client-ca.pem"
@@ -147,7 +149,7 @@ def back_up(machines):
     store, *steps = guide("backup")
     machines.run_step(store)
     for node in NODES:
-        machines.follow("rolling-restart", example="n1", node=node)
+        machines.follow("upgrade", "Rolling restart", example="n1", node=node)
     for step in steps:
         machines.run_step(step)
 
@@ -156,7 +158,7 @@ def upgrade(machines):
     """Both versions are the one under test; `make upgrade` covers mixed versions."""
     machines.follow("upgrade", "Install the new version")
     for node in NODES:
-        machines.follow("rolling-restart", example="n1", node=node)
+        machines.follow("upgrade", "Rolling restart", example="n1", node=node)
     machines.follow("upgrade", "Finalize")
     machines.eventually("martlet backup list --object-store /mnt/backups | grep scheduled")
 
@@ -205,7 +207,8 @@ def test_the_guides_in_sequence(tmp_path):
         undo_security(machines)
     steps = [step for page in PAGES for step in guide(page)] + guide("monitoring", "Scrape the nodes")
     steps += guide("certificates", "Rotate a CA") + guide("bootstrap")[: -len(guide(*OPEN))]
-    assert machines.followed == {(step.command, step.input) for step in steps}
+    others = [step for heading in SCALE_ELSEWHERE for step in guide("scale", heading)]
+    assert machines.followed == {(step.command, step.input) for step in steps if step not in others}
 
 
 def test_an_open_cluster_takes_over_the_data_of_a_dev_node(tmp_path):

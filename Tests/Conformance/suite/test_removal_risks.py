@@ -21,7 +21,7 @@ from test_tiered_damage import FAST, tier
 
 OWN_DISK = "same-path-on-each-disk"
 
-PAGE = "docs/operations/remove-node.md"
+PAGE = "docs/operations/scale.md"
 
 
 def members(cluster, node=None):

@@ -14,7 +14,7 @@ from harness.service_runbook import ServiceRunbook
 from harness.workloads import Keys, Workload, assert_exactly_once, wait_for_progress
 
 NODE_LOST = "docs/operations/node-lost.md"
-MOVES = "docs/operations/move-partitions.md"
+MOVES = "docs/operations/scale.md"
 
 
 class Records(Workload):

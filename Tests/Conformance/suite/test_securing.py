@@ -261,7 +261,7 @@ def test_settings_that_promise_more_are_rejected(make_cluster, tmp_path, host, f
 def test_the_guide(tmp_path):
     def restart_all():
         for node in NODES:
-            machines.follow("rolling-restart", example="n1", node=node)
+            machines.follow("upgrade", "Rolling restart", example="n1", node=node)
 
     members = ",".join(f"{node}=10.0.0.{node[1]}:2380" for node in NODES)
     ports = {"etcd": 2379, "kafka": 9092, "resp": 6379, "http": 8080}
