@@ -106,9 +106,9 @@ def test_invalid_requests_write_nothing(issued, words, message):
 
 
 def documented_commands():
-    """The commands of the page's first section, with the one start command repeated for each node."""
+    """The commands of the section without `ca-dir`, with its start command repeated for each node."""
     page = (ROOT / "docs/operations/certificates.md").read_text()
-    section = page.split("## Create a secured cluster")[1].split("\n## ")[0]
+    section = page.split("## Keep the CA keys off the nodes")[1].split("\n## ")[0]
     commands = []
     for block in re.findall(r"```sh\n(.*?)```", section, re.DOTALL):
         for line in block.replace("\\\n", " ").splitlines():
