@@ -89,7 +89,7 @@ def _everywhere(checks):
                 code, text = refusal(call)
                 checks.equal(f"damage: a {name} is refused", code, grpc.StatusCode.UNAVAILABLE)
                 checks.check(f"damage: the {name}'s error says why, and what to do",
-                             "is halted" in text and "damaged-data.md" in text, text)
+                             "is halted" in text and "recovery.md#damaged-data" in text, text)
             # By the control group, through its leader: this client does not know `linearizable`.
             request = rpc.MemberListRequest.FromString(b"\x08\x01")
             members = rpc.ClusterStub(channel).MemberList(request, timeout=10).members
@@ -289,7 +289,7 @@ def _alone(checks):
         node.start(wait=False)
         eventually(lambda: not node.is_running, 60)
         checks.check("damage: a node that is alone refuses to start", not node.is_running)
-        checks.check("damage: and says where to read on", "damaged-data.md" in node.log, node.log)
+        checks.check("damage: and says where to read on", "recovery.md#damaged-data" in node.log, node.log)
 
 
 def repaired(checks, cluster, node, what):

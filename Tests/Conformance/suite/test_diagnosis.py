@@ -107,7 +107,7 @@ def test_a_node_down(tenants):
     }
     checks = wait_for_checks(tenants.admin, expected, TOLERANT)
     assert list(checks) == CHECKS
-    assert "node-lost.md" in checks["quorum"]["fix"]
+    assert "recovery.md#failed-node" in checks["quorum"]["fix"]
 
 
 def test_only_admins_are_told(tenants, acme, tmp_path):
@@ -285,7 +285,7 @@ def test_no_quorum(tenants):
         "replication": ("critical", "leaderless"),
         "disk": ("ok", "n1: "),
     }
-    assert "lost-quorum.md" in wait_for_checks(tenants.admin, expected, TOLERANT)["quorum"]["fix"]
+    assert "recovery.md#lost-quorum" in wait_for_checks(tenants.admin, expected, TOLERANT)["quorum"]["fix"]
 
 
 def test_a_disk_that_fills_up(make_cluster):

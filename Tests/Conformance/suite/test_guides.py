@@ -9,7 +9,7 @@ import pytest
 from harness import wait_until
 from harness.machines import NODES, Machines, guide
 
-PAGES = ("scale", "tenants", "acls", "backup", "upgrade", "restore", "lost-password")
+PAGES = ("scale", "tenants", "acls", "backup", "upgrade", "restore")
 OPEN = ("bootstrap", "Without TLS and logins")
 # test_removal_risks.py and test_scaling.py run these sections of scale.md.
 SCALE_ELSEWHERE = ("Remove a node", "Drain a node", "Watch and pause", "Change the replication factor")
@@ -125,11 +125,11 @@ def grant_and_revoke(machines):
 def lose_the_password(machines):
     machines.shell("mv admin.txt old.txt; echo interim >admin.txt")
     fails(machines, "user list", 77, "authentication failed")
-    for step in guide("lost-password")[:3]:
+    for step in guide("recovery", "Lost admin password")[:3]:
         machines.run_step(step, typed="interim\n" if "user password" in step.command else "")
     machines.eventually("martlet user list")
     machines.shell("echo replacement >admin.txt")
-    *preparation, reset = guide("lost-password", "Reset the password")
+    *preparation, reset = guide("recovery", "Add a rescue listener")
     for step in preparation:
         machines.run_step(step)
     rescue = (
@@ -139,7 +139,7 @@ def lose_the_password(machines):
     members = machines.shell(f"{MEMBERS} --endpoints https://10.0.0.1:2379 --cacert certs/client-ca.pem")
     assert ":2479" not in members.stdout
     machines.run_step(reset, typed="replacement\n")
-    machines.follow("lost-password", "Remove the listener")
+    machines.follow("recovery", "Remove the listener")
     machines.eventually("martlet audit list | grep SetUser | grep 'admin.*127.0.0.1'")
     fails(machines, "user list --password-file old.txt", 77, "authentication failed")
     assert ":2479" not in machines.shell("ss -ltn", "n1").stdout
@@ -207,6 +207,7 @@ def test_the_guides_in_sequence(tmp_path):
         undo_security(machines)
     steps = [step for page in PAGES for step in guide(page)] + guide("monitoring", "Scrape the nodes")
     steps += guide("certificates", "Rotate a CA") + guide("bootstrap")[: -len(guide(*OPEN))]
+    steps += guide("recovery", "Lost admin password")
     others = [step for heading in SCALE_ELSEWHERE for step in guide("scale", heading)]
     assert machines.followed == {(step.command, step.input) for step in steps if step not in others}
 

@@ -73,7 +73,7 @@ def test_a_group_that_is_halted_until_the_other_nodes_start(make_cluster):
     line = 'no leader to repair from: keyspace default" fix="start '
     wait_until(lambda: line in node.log, "the log line", 120)
     done = cluster.cli("cluster", "health", check=False)
-    assert done.returncode == 1 and "damaged-data.md" in done.stderr
+    assert done.returncode == 1 and "recovery.md#damaged-data" in done.stderr
     assert "its data is damaged" in cluster.cli("doctor", check=False).stdout
     cluster.start()
     expect(cluster, "replication", "ok")
@@ -86,7 +86,7 @@ def test_a_group_that_is_damaged_on_all_nodes(make_cluster):
     stop_and_damage(cluster, "lost", cluster.nodes)
     cluster.start()
     check = expect(cluster, "integrity", "critical", "no leader to repair from: keyspace lost")
-    assert "damaged-data.md" in check["fix"]
+    assert "recovery.md#damaged-data" in check["fix"]
     expect(cluster, "replication", "critical", "n1 has 1 damaged replica")
     cluster.cli("keyspace", "drop", "lost", "--yes")
     cluster.cli("trash", "purge", "lost", "--yes")

@@ -1,4 +1,4 @@
-"""`martlet recover` merges survivors: by docs/operations/lost-quorum.md, and under an operator's mistakes."""
+"""`martlet recover` merges survivors: by docs/operations/recovery.md, and under an operator's mistakes."""
 
 import json
 import os
@@ -19,7 +19,7 @@ from harness.mistakes import SERVICE_UID, Shell
 from harness.system import find_paths
 from test_damage import COPIED, FLAGS, REFERENCED, fill, marker, values
 
-PAGE = "lost-quorum"
+PAGE = "recovery"
 ACCEPT = ("--accept", "missing-members")
 KEY = "--encryption-key-file"
 
@@ -340,13 +340,14 @@ def test_the_runbook_on_the_cluster_of_the_guides(tmp_path):
         assert machines.shell(status.command, check=False).returncode == 2
         for step in reads:
             machines.run_step(step)
-        for heading in ("Collect the data", "Read the plan", "Recover"):
+        for heading in ("Collect the data", "Read the plan", "Force a new cluster"):
             machines.follow(PAGE, heading)
         for node in NODES[1:]:
             machines.follow(PAGE, "Add the other nodes", "n2", node)
         machines.follow(PAGE, "Finish")
-        machines.follow("after-recovery")
-        assert [step for step in guide(PAGE) if (step.command, "") not in machines.followed] == [status]
+        machines.follow(PAGE, "After a recovery")
+        printed = guide(PAGE, "Lost quorum")
+        assert [step for step in printed if (step.command, "") not in machines.followed] == [status]
         # The lost node might have begun a registry that the survivors never saw.
         assert register_schema(machines, "string") > 10_000
 

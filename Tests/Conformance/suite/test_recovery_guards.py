@@ -1,4 +1,4 @@
-"""Identities and pauses of deletion, as docs/operations/after-recovery.md describes them."""
+"""Identities and pauses of deletion, as docs/operations/recovery.md#after-a-recovery describes them."""
 
 import contextlib
 import http.client

@@ -13,7 +13,7 @@ from harness.runbook import Runbook
 from harness.service_runbook import ServiceRunbook
 from harness.workloads import Keys, Workload, assert_exactly_once, wait_for_progress
 
-NODE_LOST = "docs/operations/node-lost.md"
+NODE_LOST = "docs/operations/recovery.md"
 MOVES = "docs/operations/scale.md"
 
 
@@ -132,7 +132,7 @@ def test_growing_from_one_node_to_five_and_losing_a_rack(make_cluster):
         cluster.nodes[4].kill()
         wait_for_progress(loads, "without rack b")
         cluster.wait_for_brokers()
-        with ServiceRunbook(cluster, NODE_LOST, "If a whole rack is lost") as book:
+        with ServiceRunbook(cluster, NODE_LOST, "Recover from a lost rack") as book:
             assert book.run("cluster health", check=False).returncode == 2
             book.run("config set")
             book.run("cluster rebalance")
@@ -163,7 +163,7 @@ def test_removing_and_then_adding_a_node_restores_three_replicas(make_cluster):
     cluster.wait_for_brokers()
     new = cluster.new_node()
     new.ports["peer"], old.ports["peer"] = old.ports["peer"], new.ports["peer"]
-    with ServiceRunbook(cluster, NODE_LOST, "Reuse the peer address, or use etcdctl") as book:
+    with ServiceRunbook(cluster, NODE_LOST, "Reuse the peer address") as book:
         book.steps[1].command = book.steps[1].command.replace("10.0.0.3", "10.0.0.4")
         book.run("cluster remove n3")
         book.run("cluster add --learner")
