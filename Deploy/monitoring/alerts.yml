@@ -1,4 +1,4 @@
-# Alerts for Martlet. Each has a runbook in docs/operations/alerts.md, and a test in tests/alerts.yml.
+# Alerts for Martlet. Each has a runbook in docs/reference/alerts.md, and a test in tests/alerts.yml.
 groups:
   # The nodes judge their own state. The other groups add what only Prometheus sees: silence, rates and trends.
   # A rule with `or` names what is affected, for routing, and falls back to the check where no metric does.
@@ -11,7 +11,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has no quorum."
-          runbook_url: docs/operations/alerts.md#martletnoleader
+          runbook_url: docs/reference/alerts.md#martletnoleader
 
       - alert: MartletGroupsOffline
         # A node that is cut off sees every group as offline, so only nodes with a quorum count.
@@ -30,7 +30,7 @@ groups:
           severity: critical
         annotations:
           summary: "Groups have no leader{{ with $labels.kind }} (kind {{ . }}){{ end }}."
-          runbook_url: docs/operations/alerts.md#martletgroupsoffline
+          runbook_url: docs/reference/alerts.md#martletgroupsoffline
 
       - alert: MartletGroupsUnderReplicated
         expr: |
@@ -42,7 +42,7 @@ groups:
           severity: warning
         annotations:
           summary: "Groups have too few in-sync replicas, or break a placement rule{{ with $labels.kind }} (kind {{ . }}){{ end }}."
-          runbook_url: docs/operations/alerts.md#martletgroupsunderreplicated
+          runbook_url: docs/reference/alerts.md#martletgroupsunderreplicated
 
       - alert: MartletDataDamaged
         expr: martlet_health_status{check="integrity"} == 3
@@ -50,7 +50,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} found corrupt data."
-          runbook_url: docs/operations/alerts.md#martletdatadamaged
+          runbook_url: docs/reference/alerts.md#martletdatadamaged
 
       - alert: MartletSlowSyncs
         expr: martlet_health_status{check="fsync"} == 3
@@ -59,7 +59,7 @@ groups:
           severity: warning
         annotations:
           summary: "Journal syncs on {{ $labels.instance }} are slow."
-          runbook_url: docs/operations/alerts.md#martletslowsyncs
+          runbook_url: docs/reference/alerts.md#martletslowsyncs
 
       - alert: MartletLoadShedding
         expr: martlet_health_status{check="overload"} >= 2
@@ -68,7 +68,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is overloaded and sheds requests."
-          runbook_url: docs/operations/alerts.md#martletloadshedding
+          runbook_url: docs/reference/alerts.md#martletloadshedding
 
       - alert: MartletDiskFull
         expr: martlet_health_status{check="disk"} == 3
@@ -77,7 +77,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} rejects writes because its disk is full."
-          runbook_url: docs/operations/alerts.md#martletdiskfull
+          runbook_url: docs/reference/alerts.md#martletdiskfull
 
       - alert: MartletReplicaLimitNear
         expr: martlet_health_status{check="replica-limit"} >= 2
@@ -86,7 +86,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} holds most of the replicas that fit in its memory."
-          runbook_url: docs/operations/alerts.md#martletreplicalimitnear
+          runbook_url: docs/reference/alerts.md#martletreplicalimitnear
 
       - alert: MartletFileDescriptorsLow
         expr: martlet_health_status{check="descriptors"} >= 2
@@ -95,7 +95,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has few file descriptors left."
-          runbook_url: docs/operations/alerts.md#martletfiledescriptorslow
+          runbook_url: docs/reference/alerts.md#martletfiledescriptorslow
 
       - alert: MartletKeyspaceNearQuota
         expr: |
@@ -108,7 +108,7 @@ groups:
           severity: warning
         annotations:
           summary: "A keyspace is near its size quota, or rejects writes{{ with $labels.keyspace }} (keyspace {{ . }}){{ end }}."
-          runbook_url: docs/operations/alerts.md#martletkeyspacenearquota
+          runbook_url: docs/reference/alerts.md#martletkeyspacenearquota
 
       - alert: MartletCertificateExpiring
         expr: |
@@ -121,7 +121,7 @@ groups:
           severity: warning
         annotations:
           summary: "A certificate of {{ $labels.instance }} is due for renewal{{ with $labels.use }} (use {{ . }}){{ end }}."
-          runbook_url: docs/operations/alerts.md#martletcertificateexpiring
+          runbook_url: docs/reference/alerts.md#martletcertificateexpiring
 
       - alert: MartletCertificateAboutToExpire
         expr: |
@@ -134,7 +134,7 @@ groups:
           severity: critical
         annotations:
           summary: "A certificate of {{ $labels.instance }} is about to expire, or has expired{{ with $labels.use }} (use {{ . }}){{ end }}."
-          runbook_url: docs/operations/alerts.md#martletcertificateabouttoexpire
+          runbook_url: docs/reference/alerts.md#martletcertificateabouttoexpire
 
       - alert: MartletTenantStorageNearQuota
         expr: |
@@ -147,7 +147,7 @@ groups:
           severity: warning
         annotations:
           summary: "A tenant is near its storage quota, or has reached it{{ with $labels.tenant }} (tenant {{ . }}){{ end }}."
-          runbook_url: docs/operations/alerts.md#martlettenantstoragenearquota
+          runbook_url: docs/reference/alerts.md#martlettenantstoragenearquota
 
       - alert: MartletAuditEventsDropped
         expr: martlet_health_status{check="audit"} >= 2
@@ -156,7 +156,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} dropped audit events, or cannot write them."
-          runbook_url: docs/operations/alerts.md#martletauditeventsdropped
+          runbook_url: docs/reference/alerts.md#martletauditeventsdropped
 
       # The remaining checks and statuses.
       - alert: MartletHealthCritical
@@ -169,7 +169,7 @@ groups:
           severity: critical
         annotations:
           summary: "The check {{ $labels.check }} is critical; 'martlet doctor' names the cause and the fix."
-          runbook_url: docs/operations/alerts.md#martlethealthcritical
+          runbook_url: docs/reference/alerts.md#martlethealthcritical
 
       - alert: MartletHealthWarning
         expr: |
@@ -181,7 +181,7 @@ groups:
           severity: warning
         annotations:
           summary: "The check {{ $labels.check }} needs attention; 'martlet doctor' names the cause and the fix."
-          runbook_url: docs/operations/alerts.md#martlethealthwarning
+          runbook_url: docs/reference/alerts.md#martlethealthwarning
 
       - alert: MartletHealthUnknown
         expr: count by (job, instance) (martlet_health_status == 1)
@@ -190,7 +190,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot run {{ $value }} of its health checks."
-          runbook_url: docs/operations/alerts.md#martlethealthunknown
+          runbook_url: docs/reference/alerts.md#martlethealthunknown
 
       - alert: MartletMirrorFailing
         expr: sum by (job, instance) (martlet_mirror_problems) > 0
@@ -199,7 +199,7 @@ groups:
           severity: warning
         annotations:
           summary: "The mirror {{ $labels.instance }} cannot copy everything."
-          runbook_url: docs/operations/alerts.md#martletmirrorfailing
+          runbook_url: docs/reference/alerts.md#martletmirrorfailing
 
   - name: martlet-availability
     rules:
@@ -210,7 +210,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} does not answer scrapes."
-          runbook_url: docs/operations/alerts.md#martletnodedown
+          runbook_url: docs/reference/alerts.md#martletnodedown
 
       - alert: MartletQuorumLost
         expr: sum by (job) (up{job=~"martlet.*"}) <= count by (job) (up{job=~"martlet.*"}) / 2
@@ -219,7 +219,7 @@ groups:
           severity: critical
         annotations:
           summary: "Half or more of the nodes of {{ $labels.job }} are down."
-          runbook_url: docs/operations/alerts.md#martletquorumlost
+          runbook_url: docs/reference/alerts.md#martletquorumlost
 
       - alert: MartletFrequentElections
         expr: increase(etcd_server_leader_changes_seen_total{job=~"martlet.*"}[15m]) >= 4
@@ -228,7 +228,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} saw {{ $value | humanize }} leader changes in 15 minutes."
-          runbook_url: docs/operations/alerts.md#martletfrequentelections
+          runbook_url: docs/reference/alerts.md#martletfrequentelections
 
       - alert: MartletFailedProposals
         expr: rate(etcd_server_proposals_failed_total{job=~"martlet.*"}[15m]) > 5
@@ -237,7 +237,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} fails {{ $value | humanize }} proposals per second."
-          runbook_url: docs/operations/alerts.md#martletfailedproposals
+          runbook_url: docs/reference/alerts.md#martletfailedproposals
 
   - name: martlet-performance
     rules:
@@ -248,7 +248,7 @@ groups:
           severity: warning
         annotations:
           summary: "Round trips from {{ $labels.instance }} to member {{ $labels.To }} take {{ $value | humanizeDuration }}."
-          runbook_url: docs/operations/alerts.md#martletslowpeers
+          runbook_url: docs/reference/alerts.md#martletslowpeers
 
       - alert: MartletEventLoopStalls
         expr: rate(etcd_server_slow_apply_total{job=~"martlet.*"}[5m]) > 0
@@ -257,7 +257,7 @@ groups:
           severity: warning
         annotations:
           summary: "Shards of {{ $labels.instance }} keep stalling for more than 100 ms."
-          runbook_url: docs/operations/alerts.md#martleteventloopstalls
+          runbook_url: docs/reference/alerts.md#martleteventloopstalls
 
   - name: martlet-capacity
     rules:
@@ -270,7 +270,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within a day."
-          runbook_url: docs/operations/alerts.md#martletdiskfillingup
+          runbook_url: docs/reference/alerts.md#martletdiskfillingup
 
       - alert: MartletMemoryGrowing
         expr: |
@@ -281,7 +281,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} will reach its memory limit within four hours."
-          runbook_url: docs/operations/alerts.md#martletmemorygrowing
+          runbook_url: docs/reference/alerts.md#martletmemorygrowing
 
   - name: martlet-clients
     rules:
@@ -296,7 +296,7 @@ groups:
           severity: warning
         annotations:
           summary: "Group {{ $labels.consumergroup }} is {{ $value | humanize }} records behind in {{ $labels.topic }}, and falling further."
-          runbook_url: docs/operations/alerts.md#martletconsumerlaggrowing
+          runbook_url: docs/reference/alerts.md#martletconsumerlaggrowing
 
       - alert: MartletTenantThrottled
         expr: |
@@ -307,7 +307,7 @@ groups:
           severity: warning
         annotations:
           summary: "More than 10% of the requests of tenant {{ $labels.tenant }} are throttled."
-          runbook_url: docs/operations/alerts.md#martlettenantthrottled
+          runbook_url: docs/reference/alerts.md#martlettenantthrottled
 
       - alert: MartletMetricNamesOmitted
         expr: |
@@ -321,4 +321,4 @@ groups:
           severity: info
         annotations:
           summary: "{{ $value }} names of kind {{ $labels.kind }} have no metrics of their own."
-          runbook_url: docs/operations/alerts.md#martletmetricnamesomitted
+          runbook_url: docs/reference/alerts.md#martletmetricnamesomitted

@@ -91,7 +91,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.slo }} burns its error budget {{ $value | humanize }} times too fast."
-          runbook_url: docs/operations/alerts.md#martleterrorbudgetburnfast
+          runbook_url: docs/reference/alerts.md#martleterrorbudgetburnfast
 
       - alert: MartletErrorBudgetBurnSlow
         expr: |
@@ -102,4 +102,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.slo }} burns its error budget {{ $value | humanize }} times too fast."
-          runbook_url: docs/operations/alerts.md#martleterrorbudgetburnslow
+          runbook_url: docs/reference/alerts.md#martleterrorbudgetburnslow

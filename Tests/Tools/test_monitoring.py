@@ -40,7 +40,7 @@ def test_every_alert_is_shown_firing_and_not_firing(file):
 @pytest.mark.parametrize("file", RULE_FILES)
 def test_every_alert_links_to_its_runbook(file):
     for name, text in alerts(file).items():
-        (page, anchor), *_ = re.findall(r"runbook_url: (docs/operations/\S+\.md)#(\S+)", text)
+        (page, anchor), *_ = re.findall(r"runbook_url: (docs/reference/\S+\.md)#(\S+)", text)
         assert anchor == name.lower()
         assert re.search(rf"^#+ {name}\n\n\w", (ROOT / page).read_text(), re.MULTILINE), name
 
