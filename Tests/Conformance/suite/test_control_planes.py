@@ -1,4 +1,4 @@
-"""Two Kubernetes control planes are tenants, each over several keyspaces; see host-kubernetes.md."""
+"""Two Kubernetes control planes are tenants, each over several keyspaces; see docs/operations/tenants.md."""
 
 from contextlib import ExitStack
 from types import SimpleNamespace
