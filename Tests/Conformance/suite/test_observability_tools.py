@@ -19,7 +19,7 @@ from harness.integrations import (
 )
 from harness.otel import Caller, Collector, traceparent
 
-PAGE = "opensearch.md"
+PAGE = "monitoring.md"
 PUT = "etcdserverpb.KV/Put"
 STAGES = ("admission", "replication", "sync", "apply")
 JAEGER_LISTENERS = """
@@ -132,7 +132,7 @@ def test_opensearch_indexes_every_line(make_cluster, opensearch, tmp_path):
         (tmp_path / f"node-{node.name}.log").write_text(node.log)
 
     (tmp_path / "template.json").write_text(code_block(PAGE, "json"))
-    run("bash", "-ec", code_block(PAGE, "sh", {"9200": opensearch}), cwd=tmp_path)
+    run("bash", "-ec", code_block(PAGE, "sh", {"9200": opensearch}, index=-2), cwd=tmp_path)
     paths = {"9200": opensearch, "/var/log/martlet/*": tmp_path / "node-*", "/var/log/martlet": tmp_path}
     (tmp_path / "rsyslog.conf").write_text(
         f'global(workDirectory="{tmp_path}")\n' + code_block(PAGE, "rsyslog", paths)
@@ -145,7 +145,7 @@ def test_opensearch_indexes_every_line(make_cluster, opensearch, tmp_path):
     command = [rsyslog, "-n", "-iNONE", "-M", modules, "-f", tmp_path / "rsyslog.conf"]
     with Process(command, tmp_path / "rsyslog.log"):
         wait_until(lambda: search("*") == len(lines), f"{len(lines)} lines; see {tmp_path}", 120, OSError, 1)
-    found = json.loads(run("bash", "-ec", code_block(PAGE, "sh", {"9200": opensearch}, index=1)).stdout)
+    found = json.loads(run("bash", "-ec", code_block(PAGE, "sh", {"9200": opensearch}, index=-1)).stdout)
     assert trace in [hit["_source"].get("trace_id") for hit in found["hits"]["hits"]]
     assert search("msg.exact:started AND time:[now-1h TO now]") == 3
     assert search("msg:peer AND level:warn") > 0
