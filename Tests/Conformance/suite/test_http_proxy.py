@@ -1,4 +1,4 @@
-"""The HTTP services behind Traefik's HTTP/3 and Apache's cache, as http-proxy.md configures them."""
+"""The HTTP services behind Traefik's HTTP/3 and Apache's cache, as integrations.md configures them."""
 
 import json
 import shutil
@@ -10,7 +10,7 @@ from harness import SUITE, Process, free_port, run, wait_until
 from harness.admin import AdminAPI, basic, console_url, with_admin_api
 from harness.integrations import code_block, installed, unprivileged_folder, wait_for_server
 
-PAGE = "http-proxy.md"
+PAGE = "../reference/integrations.md"
 JSON = {"Content-Type": "application/json"}
 SET = "/api/v1/flag-sets/shop"
 OFREP = "/flag-sets/shop/ofrep/v1/evaluate/flags"

@@ -23,7 +23,7 @@ from harness.tenants import Tenants
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
-PAGE = "kafka-connect.md"
+PAGE = "../reference/integrations.md"
 TOPIC = "shop.public.orders"
 
 
