@@ -16,7 +16,7 @@ from harness.real_etcd import ALICE_PASSWORD, RealEtcd, describe
 from harness.runbook import Runbook
 from harness.system import run, wait_until
 
-GUIDE = "docs/operations/migrate-from-etcd.md"
+GUIDE = "docs/operations/migrate.md"
 
 
 @pytest.fixture(scope="module")

@@ -67,7 +67,7 @@ def fill_kafka():
 def test_guide(make_cluster, tmp_path):
     tenants = Tenants(make_cluster(1, secured=True, start=False))
     bob, producer = tenants.create_user("bob"), fill_kafka()
-    page = Runbook(tenants.cluster, "docs/operations/migrate-from-kafka.md")
+    page = Runbook(tenants.cluster, "docs/operations/migrate.md", "From Kafka")
     with Operator(tmp_path) as operator, page:
 
         def follow(command, **options):

@@ -46,7 +46,7 @@ def test_the_guide_to_failover(operator, link, east, west):
     lease = source.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=600)).ID
     source.put(b"lock", b"held", lease=lease)
 
-    with Runbook(west.cluster, "docs/operations/failover.md") as runbook:
+    with Runbook(west.cluster, "docs/operations/mirroring.md", "Fail over to another region") as runbook:
         mirror = operator.start_from(runbook)
         with load(east, ["orders", "stock"], source) as more:
             wait_for_progress(operator)
@@ -106,7 +106,7 @@ def test_the_guide_to_leaving_kafka(operator, east, west):
     delete_records(east, "orders", 0, 7)
     commit(east, "billing", "orders", 42)
 
-    with Runbook(west.cluster, "docs/operations/migrate-from-kafka.md") as runbook:
+    with Runbook(west.cluster, "docs/operations/migrate.md", "From Kafka") as runbook:
         runbook.run("import-acls", env=operator.env)
         runbook.run("preflight", env=operator.env)
         mirror = operator.start_from(runbook)
