@@ -1,4 +1,4 @@
-"""Kubernetes's own autoscaler on a Cluster, with the manifest in docs/operations/autoscaling.md."""
+"""Kubernetes's own autoscaler on a Cluster, with the manifest in docs/operations/kubernetes.md."""
 
 import re
 
@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 
 def autoscaler():
     """The manual's, for at most four nodes of 8 MiB and without its delays."""
-    page = (ROOT / "docs/operations/autoscaling.md").read_text()
+    page = (ROOT / "docs/operations/kubernetes.md").read_text()
     manifest = yaml.safe_load(re.search(r"```yaml\n(apiVersion: autoscaling.*?)```", page, re.S)[1])
     spec = manifest["spec"]
     spec["maxReplicas"] = 4

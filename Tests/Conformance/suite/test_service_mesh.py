@@ -1,4 +1,4 @@
-"""The chart with Envoy as the sidecar of every Pod and client, as in docs/operations/service-mesh.md."""
+"""The chart with Envoy as the sidecar of every Pod and client, as in docs/operations/kubernetes.md."""
 
 import itertools
 
