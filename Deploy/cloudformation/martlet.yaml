@@ -254,7 +254,7 @@ Resources:
             }
             retry claim
             [[ $(<founder) == "$(<token)" ]] ||
-              fail "another machine has been $name; add this one as a new member: see docs/operations/node-lost.md"
+              fail "another machine has been $name; add this one as a new member: see docs/operations/recovery.md#failed-node"
 
             aws s3 cp --only-show-errors s3://${Tarball} release.tar.gz
             sha256sum --check --quiet <<<"${TarballSha256}  release.tar.gz" ||

@@ -68,7 +68,7 @@ service:
   ipFamilyPolicy: ""
 
 # istio or linkerd: tells that mesh to pass all ports through as TCP, and to run its proxy as a native sidecar.
-# It does not turn injection on. See docs/operations/service-mesh.md.
+# It does not turn injection on. See docs/operations/kubernetes.md#service-meshes-and-proxies.
 mesh: ""
 
 # Access from outside the Kubernetes cluster: one Service for first connections, and one for each Pod.

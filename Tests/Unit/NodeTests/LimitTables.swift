@@ -41,7 +41,7 @@ let limitTables: [String: String] = [
     incomplete requests of a connection | \(n: MartletEtcdFront.Limits.messagesGatheredMin) gRPC messages, at least \(bytes: MartletEtcdFront.Limits.gatheredBytesMin) | "too many requests"
     """,
     "keys": """
-    size of a keyspace | `--quota-backend-bytes`, \(bytes: SettingLimits.quotaBytesDefault) by default | "database space exceeded", with an [alarm](../operations/quota-exceeded.md)
+    size of a keyspace | `--quota-backend-bytes`, \(bytes: SettingLimits.quotaBytesDefault) by default | "database space exceeded", with an [alarm](../operations/recovery.md#quota-exceeded)
     keys and small values of a node | its [memory for keys](../operations/memory.md#keys) | the same, without an alarm
     keyspaces | \(n: MartletController.Limits.keyspacesMax) (tested with 100,000) | ResourceExhausted
     name of a keyspace | \(bytes: MartletController.Limits.keyspaceNameBytesMax) | InvalidArgument
@@ -57,14 +57,14 @@ let limitTables: [String: String] = [
     alarms | \(n: KeyspaceLimits.alarmsMax) | ResourceExhausted
     """,
     "etcd-connections": """
-    connections | \(n: MartletEtcdFront.Limits.connectionsMax) per port, within the [open file limit](../operations/system-requirements.md#open-files) (tested with 10,000) | disconnected
+    connections | \(n: MartletEtcdFront.Limits.connectionsMax) per port, within the [open file limit](../operations/capacity.md#open-files) (tested with 10,000) | disconnected
     streams per connection | one per 16 KiB of `--memory`, from \(n: MartletEtcdFront.Limits.streamsPerConnectionMin) to \(n: MartletEtcdFront.Limits.streamsPerConnectionMax); `--max-concurrent-streams` if lower | clients wait
     Watch, LeaseKeepAlive and other long calls per connection | \(n: MartletEtcdFront.Limits.streamsReserved) fewer than the streams that `--memory` allows | ResourceExhausted
     request headers | \(bytes: HTTP2Limits.headerListBytesMax) in gRPC, \(bytes: MartletEtcdFront.Limits.http1HeadBytesMax) in HTTP/1 | rejected
     time until a connection's first bytes, or to send its last | \(ns: MartletEtcdFront.Limits.silenceNanosecondsMax) | disconnected
     idle time in HTTP/1 | \(ns: MartletEtcdFront.Limits.http1IdleNanosecondsMax) | disconnected
     requests in a streaming JSON body | \(n: MartletEtcdFront.Limits.gatewayMessagesMax) | 400
-    unread gRPC responses | \(bytes: HTTP2Limits.queuedBytesMax) per connection | [slow clients](../operations/isolation.md#slow-clients) are paused, then disconnected
+    unread gRPC responses | \(bytes: HTTP2Limits.queuedBytesMax) per connection | [slow clients](../operations/tenants.md#isolation) are paused, then disconnected
     monitoring requests on a connection | \(n: MartletEtcdFront.Limits.probesPerConnectionMax), or \(bytes: MartletEtcdFront.Limits.probeBacklogBytesMax) unread | 429
     large responses that wait for a worker | \(n: SystemLimits.workerJobsWaitingMax) per node | "too many requests"
     pending requests of a Raft group on a node | \(n: ReplicationLimits.proposalsInFlightMax) writes, \(n: ReplicationLimits.readsWaitingMax) reads, \(bytes: MartletRaftCore.Limits.uncommittedBytesMax) uncommitted | "too many requests"
@@ -79,13 +79,13 @@ let limitTables: [String: String] = [
     partitions catching up from one node to another | \(n: ReplicationLimits.bulkTransfersPerNodeMax), plus as many moves | the others wait
     scrubbing of stored data | \(bytes: ShardLimits.scrubBytesPerSecond)/s | a pass takes longer
     objects in a backup | \(n: BackupLimits.objectsMax) and one per 4 KiB of `--memory`, in chunks of \(bytes: BackupLimits.chunkBytes) | the backup fails
-    transfers of a node's one backup job | \(n: BackupLimits.parallelTransfers), or [fewer on a small node](../operations/memory.md#large-work) | the others wait
+    transfers of a node's one backup job | \(n: BackupLimits.parallelTransfers), or [fewer on a small node](memory-budgets.md#large-work) | the others wait
     results of backup jobs | \(n: BackupLimits.endedJobsMax) | the oldest is dropped
     """,
     "tenants": """
     tenants | \(n: MartletController.Limits.tenantsMax), with \(n: MartletController.Limits.adminsOfTenantMax) admins each (tested with 10,000 tenants) | rejected
     cluster users | \(n: MartletController.Limits.usersMax), with names of \(bytes: MartletController.Limits.userNameBytesMax) (not tested at scale) | rejected
-    items in the [trash](../operations/trash.md) | \(n: MartletController.Limits.trashItemsOfTenantMax) per tenant | those deleted before all of them were created are purged
+    items in the [trash](../operations/deleted.md#the-trash) | \(n: MartletController.Limits.trashItemsOfTenantMax) per tenant | those deleted before all of them were created are purged
     users with their own quotas | \(n: MartletController.Limits.userQuotasOfTenantMax) per tenant | POLICY_VIOLATION
     ACLs | \(n: MartletController.Limits.aclsOfTenantMax) per tenant, \(n: MartletController.Limits.aclsMax) per cluster, \(n: MartletController.Limits.aclsPerChangeMax) per request (tested with 10,000) | POLICY_VIOLATION
     comparisons by a DeleteAcls with more than \(n: AdminLimits.replicatedFiltersMax) filters | \(n: AdminLimits.aclComparisonsMax) | POLICY_VIOLATION
@@ -118,7 +118,7 @@ let limitTables: [String: String] = [
     Produce request | 1/16 of `--memory`, or 1/32 with several tenants | MESSAGE_TOO_LARGE for its first batch, and the retriable NOT_ENOUGH_REPLICAS for later ones; with `acks=0` it is split
     invalid records listed per batch | \(n: RecordLimits.invalidRecordsReportedMax) | the rest are not listed
     records in a node's memory | `--record-memory-bytes` | producers wait for the disk; at \(n: PartitionLimits.recordMemoryExcess) times the limit, KAFKA_STORAGE_ERROR
-    disk space | all but [the reserve](../operations/disk-full.md) | KAFKA_STORAGE_ERROR
+    disk space | all but [the reserve](../operations/recovery.md#disk-full) | KAFKA_STORAGE_ERROR
     end offset | \(n: RecordLimits.producedOffsetMax) for producers, \(n: RecordLimits.offsetMax) for imports | rejected
     segments of a partition | \(n: SegmentLimits.segmentsMax) of \(bytes: SegmentLimits.segmentBytes) | KAFKA_STORAGE_ERROR eventually, until retention deletes some
     segments open for writing | \(n: SegmentLimits.filesOpenMax) per node | the others are reopened for each flush
@@ -148,7 +148,7 @@ let limitTables: [String: String] = [
     request body | \(bytes: APILimits.bodyBytesMax) | 413
     JSON values in a body | \(n: APILimits.bodyValuesMax) | 400
     requests in progress | \(n: APILimits.requestsMax) per node, \(n: APILimits.callerRequestsMax) per caller | 429
-    bodies above \(bytes: APILimits.smallBodyBytes) (counted \(n: APILimits.bodyCopies) times), unread responses above \(bytes: HTTPLimits.smallResponseBytes), and scans | the tenant's [share of memory](../operations/isolation.md) | 429, after up to \(time: APILimits.memoryTimeout)
+    bodies above \(bytes: APILimits.smallBodyBytes) (counted \(n: APILimits.bodyCopies) times), unread responses above \(bytes: HTTPLimits.smallResponseBytes), and scans | the tenant's [share of memory](../operations/tenants.md#isolation) | 429, after up to \(time: APILimits.memoryTimeout)
     items in a page | \(n: APILimits.pageSizeMax) | 400
     value in a list | \(bytes: MartletAdminAPI.Limits.previewBytes) | truncated: read the single record or key
     reading for a page of records | \(bytes: MartletAdminAPI.Limits.scanBytesMax), \(n: MartletAdminAPI.Limits.scanRecordsMax) records or \(time: MartletAdminAPI.Limits.scanDuration) | the page ends early, with a cursor

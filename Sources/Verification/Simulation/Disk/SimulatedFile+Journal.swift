@@ -1,4 +1,4 @@
-// Where a file's checksums reach, read off the formats in docs/design/journal.md.
+// Where a file's checksums reach, read off the formats in Journal.swift and SnapshotStore.swift.
 extension SimulatedFile {
     /// Of a journal file the batches that later ones say were durable, as a crash may have torn the
     /// others; of a file of snapshots these, without what is between them; all of any other file.
