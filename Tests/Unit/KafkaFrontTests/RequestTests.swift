@@ -104,10 +104,11 @@ import Testing
         let large = ByteSlice([UInt8](repeating: 7, count: 11_000))
         let half = large[0..<6_000]
         // The count of 200 partitions takes two bytes in the flexible versions, and those of its parts one.
-        let tiny = (10..<210).map { (Int32($0), "x" as ByteSlice) }
+        let tiny: [(Int32, ByteSlice)] = (10..<210).map { ($0, "x") }
+        let first: [(Int32, ByteSlice)] = [(Int32(0), half)] + Array(tiny.prefix(100))
+        let second: [(Int32, ByteSlice)] = [(Int32(1), half)] + Array(tiny.suffix(100))
         let bytes = frame([
-            ("t", [(0, half)] + tiny[..<100] + [(1, half)] + tiny[100...]),
-            ("u", [(0, half), (1, large), (2, "y")]), ("v", [(0, half)]),
+            ("t", first + second), ("u", [(0, half), (1, large), (2, "y")]), ("v", [(0, half)]),
         ])
         var (frames, found) = (RequestFrames(), [[UInt8]]())
         frames.produceBytesMax = 10_000
@@ -118,7 +119,7 @@ import Testing
         }
         let stub = ByteSlice(DroppedBatch(head: large[0..<61], isFirst: true).bytes)
         let parts = [
-            frame([("t", [(0, half)] + tiny[..<100])]), frame([("t", [(1, half)] + tiny[100...])]),
+            frame([("t", first)]), frame([("t", second)]),
             frame([("u", [(0, half)])]),
             frame([("u", [(1, stub), (2, "y")]), ("v", [(0, half)])]),
         ]
