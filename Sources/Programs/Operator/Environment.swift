@@ -50,12 +50,12 @@ struct Environment: Sendable {
         }
         let login = try await client.get(Secret.self, names.admin)
         guard let user = login?["username"], let password = login?["password"],
-            let authority = try await client.get(Secret.self, names.serverTLS)?["ca.crt"],
+            let authority = try await client.get(Secret.self, names.tls(.client))?["ca.crt"],
             let tls = try? TLSConfiguration.adminClient(authority: authority)
         else {
             throw Outcome(
                 .clusterUnavailable,
-                "the Secret \(names.admin) needs username and password, and \(names.serverTLS) needs ca.crt"
+                "the Secret \(names.admin) needs username and password, and \(names.tls(.client)) needs ca.crt"
             )
         }
         var configuration = AdminClient.Configuration(

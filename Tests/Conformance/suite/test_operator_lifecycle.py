@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 import yaml
 
-from harness import ROOT, Process, free_port, run, wait_until
+from harness import MARTLET, ROOT, Process, free_port, run, wait_until
 from harness.kube import BROKEN_IMAGE, CHART, MARTLET_IMAGE, NEXT_IMAGE, SET_IMAGE, KubeCluster
 from harness.kube.api import APIError
 from harness.kube.martlet_operator import (
@@ -424,11 +424,56 @@ def test_a_backup_completes_and_is_deleted_by_its_policy(kube, cluster):
     assert [path.name for path in (store / "backups/manifests").iterdir() if path.is_file()] == [kept]
 
 
-def test_the_pod_is_the_charts_and_its_certificates_are_renewed(kube, cluster):
+def served_name(cluster, port):
+    """The common name in the certificate of a port of demo-0."""
+    address = f"demo-0.demo-headless.{cluster.namespace}.svc.cluster.local:{port}"
+    output = cluster.kube.run("openssl", "s_client", "-connect", address, input="", check=False).stdout
+    return re.search(r"^subject=CN ?= ?(\S+)", output, re.M)[1]
+
+
+def test_given_certificates_are_used_and_those_of_an_older_operator_are_replaced(kube, cluster, tmp_path):
+    ns = cluster.namespace
+    hosts = f"given=*.demo-headless.{ns}.svc.cluster.local,{cluster.host}"
+    run(MARTLET, "certs", "init", "--dir", tmp_path)
+    run(MARTLET, "certs", "issue", "--dir", tmp_path, "--node", hosts)
+    files = {path.name: path.read_text() for path in (tmp_path / "nodes/given").iterdir()}
+    given = {
+        name: {"tls.crt": files[f"{stem}.pem"], "tls.key": files[f"{stem}.key"], "ca.crt": files[ca]}
+        for name, stem, ca in (
+            ("demo-tls", "server", "client-ca.pem"),
+            ("demo-peer-tls", "peer", "peer-ca.pem"),
+        )
+    }
+    for name, data in given.items():
+        kube.apply(secret(ns, name, **data))
+    cluster.create().resource.wait()
+    assert [served_name(cluster, port) for port in (2379, 2380)] == ["given", "given"]
+    assert "demo-ca" not in cluster.names("secret")
+
+    def hand_over(name):
+        """With these labels, the Secret and the Pods are as the operator of 0.2.0 left them."""
+        labels = "app.kubernetes.io/managed-by=martlet-operator", "martlet.dev/cluster=demo"
+        cluster.kubectl("label", "secret", name, *labels)
+
+    def names_after_rollout():
+        cluster.resource.wait_for("Upgrading")
+        cluster.resource.wait()
+        return [served_name(cluster, port) for port in (2379, 2380)]
+
+    with cluster.writer(team(cluster)).traffic():
+        hand_over("demo-peer-tls")
+        cluster.resource.wait_for("SecretUnusable", "restore the Secret demo-ca")
+        kube.apply(secret(ns, "demo-ca", **{path.name: path.read_text() for path in tmp_path.glob("*-ca.*")}))
+        assert names_after_rollout() == ["given", "demo-0"]
+        hand_over("demo-tls")
+        assert names_after_rollout() == ["demo-0", "demo-0"]
+    assert {name: kube.secret(name, ns) for name in given} == given
+
+
+def test_the_pod_is_the_charts_and_follows_a_change_of_the_cas(kube, cluster, tmp_path):
     cluster.create().resource.wait()
     flags = SET_IMAGE, "--set=fullnameOverride=demo", "--show-only=templates/statefulset.yaml"
-    given = "--set=tls.existingSecret=demo-tls,tls.existingPeerSecret=demo-peer-tls"
-    rendered = kube.helm("template", "demo", CHART, given, *flags)
+    rendered = kube.helm("template", "demo", CHART, *flags)
     charts = yaml.safe_load(
         kube.kubectl("create", "--dry-run=server", "-f-", "-oyaml", input=rendered.stdout).stdout
     )
@@ -436,7 +481,14 @@ def test_the_pod_is_the_charts_and_its_certificates_are_renewed(kube, cluster):
     def essence(statefulset):
         pod = statefulset["spec"]["template"]["spec"]
         (container,) = pod["containers"]
-        container["env"] = {each["name"] for each in container["env"]} - {"MARTLET_HOLD_FEATURE_LEVEL"}
+        names = {each["name"] for each in container["env"]}
+        container["env"] = names - {"MARTLET_HOLD_FEATURE_LEVEL", "POD_CAS"}
+        # The operator's Services name the Redis port by its number.
+        container["ports"] = [each for each in container["ports"] if each["name"] != "resp"]
+        # The chart keeps each CA in a Secret of its own.
+        (cas,) = (each for each in container["volumeMounts"] if each["mountPath"] == "/etc/martlet/ca")
+        pod["volumes"] = [each for each in pod["volumes"] if each["name"] != cas["name"]]
+        cas["name"] = "ca"
         for owner, name in ((container, "ports"), (container, "volumeMounts"), (pod, "volumes")):
             owner[name].sort(key=lambda each: each["name"])
         # These name the Pod's labels or its ServiceAccount.
@@ -445,12 +497,16 @@ def test_the_pod_is_the_charts_and_its_certificates_are_renewed(kube, cluster):
 
     assert essence(kube.get("statefulset/demo", namespace=cluster.namespace)) == essence(charts)
 
-    old, pods = kube.secret("demo-tls", cluster.namespace), cluster.pod_ids()
-    due = "martlet.dev/renew-after=2000-01-01T00:00:00Z"
-    cluster.kubectl("annotate", "secret", "demo-tls", "demo-peer-tls", due, "--overwrite")
-    wait_until(lambda: all("reloaded TLS file" in cluster.logs(n) for n in range(3)), "new certificates", 120)
-    new = kube.secret("demo-tls", cluster.namespace)
-    assert new["ca.crt"] == old["ca.crt"] and new["tls.crt"] != old["tls.crt"]
+    cas, pods = kube.secret("demo-ca", cluster.namespace), cluster.pod_ids()
+    assert kube.secret("demo-tls", cluster.namespace) == {"ca.crt": cas["client-ca.pem"]}
+    assert served_name(cluster, 2379) == "demo-0"
+    run(MARTLET, "certs", "init", "--dir", tmp_path)
+    cas["client-ca.pem"] += (tmp_path / "client-ca.pem").read_text()
+    kube.apply(secret(cluster.namespace, "demo-ca", **cas))
+    wait_until(lambda: all("reloaded TLS file" in cluster.logs(n) for n in range(3)), "the new CA", 120)
+    wait_until(
+        lambda: kube.secret("demo-tls", cluster.namespace)["ca.crt"] == cas["client-ca.pem"], timeout=120
+    )
     assert cluster.wait_healthy(3) and cluster.pod_ids() == pods
 
     kube.apply(

@@ -60,8 +60,9 @@ struct ClusterReconciler: Reconciler {
         }
         let manifests = ClusterManifests(names).all(for: plan)
         try await requireOwnership(of: manifests, by: cluster, snapshot)
-        try await validate(PodTemplate(spec, names), plan, snapshot, of: cluster)
-        try await ClusterSecrets(names, environment).ensure(hasData: !snapshot.claims.isEmpty)
+        let template = try PodTemplate(spec, names, snapshot.observation.authorities)
+        try await validate(template, plan, snapshot, of: cluster)
+        try await ClusterSecrets(names, environment).ensure(snapshot)
         draft.object.status = plan.status
         let (old, new) = (cluster.status, plan.status)
         if (old.rollout, old.failedRollout, old.removal) != (

@@ -5,6 +5,7 @@ struct ClusterSnapshot {
     let set: StatefulSet?
     private(set) var pods: [Int: Pod] = [:]
     private(set) var claims: [Int: PersistentVolumeClaim] = [:]
+    private(set) var certificates: [Authority: Secret] = [:]
 
     /// The nodes whose admin API is used.
     private(set) var contacts: [Int] = []
@@ -21,6 +22,12 @@ struct ClusterSnapshot {
         }
         for claim in try await list(PersistentVolumeClaim.self) {
             if let ordinal = names.ordinal(ofVolume: claim.key.name) { claims[ordinal] = claim }
+        }
+        for authority in Authority.allCases {
+            certificates[authority] = try await client.get(Secret.self, names.tls(authority))
+        }
+        observation.authorities = Authority.allCases.filter {
+            certificates[$0].map { names.isManaged($0.metadata) } ?? true
         }
         observation.workload = set.flatMap(Workload.stored)
         observation.isWorkloadObserved = set?.status?.observedGeneration == set?.metadata.generation

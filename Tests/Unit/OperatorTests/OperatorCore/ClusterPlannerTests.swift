@@ -61,7 +61,8 @@ import Testing
         model.spec["image"] = "next"
         model.spec["upgrade"] = ["canarySeconds": 0, "timeoutSeconds": 30, "finalize": "Manual"]
         try model.run(seconds: 60)
-        #expect(model.status.isReady && model.holdsLevel && model.report.featureLevel == 0)
+        #expect(model.status.isReady && model.holdsLevel)
+        #expect(model.report.featureLevel == ModelCluster.oldLevel)
     }
 
     @Test(arguments: [0, 3, 4, 5], ["crashing", "hanging", "lagging"])
@@ -87,8 +88,32 @@ import Testing
         try model.run { $0.images == ["old", "next", "next"] }
         model.pods[1]?.restarts = RolloutPlanner.restartsMax
         try model.run { $0.ready == "RolledBack" }
-        #expect(model.images.allSatisfy { $0 == "old" } && model.report.featureLevel == 0)
+        #expect(model.images.allSatisfy { $0 == "old" })
+        #expect(model.report.featureLevel == ModelCluster.oldLevel)
         #expect(!restarts(model).contains(0))
+    }
+
+    @Test func anImageThatCannotRenewCertificatesIsReportedUntilItIsUpgraded() throws {
+        var model = try ModelCluster()
+        model.report.featureLevel = ClusterPlanner.issuingLevel - 1
+        try model.run(seconds: 5)
+        #expect(model.ready == "ImageOutdated" && model.actions == [])
+        #expect(model.status.conditions["Available"]?.isTrue == true)
+        model.spec["replicas"] = 4
+        try model.run { $0.report.members.count == 4 && $0.ready == "ImageOutdated" }
+        model.spec["image"] = "next"
+        try model.run { $0.status.isReady }
+        #expect(model.status.image == "next")
+    }
+
+    @Test func givenCertificatesNeedNeitherTheCAsNorANewImage() throws {
+        var model = try ModelCluster()
+        #expect(model.workload?.template.content.sortedText.contains("demo-ca") == true)
+        model.authorities = []
+        model.report.featureLevel = ClusterPlanner.issuingLevel - 1
+        try model.run(seconds: 120)
+        #expect(model.status.isReady && restarts(model) == [2, 1, 0])
+        #expect(model.workload?.template.content.sortedText.contains("demo-ca") == false)
     }
 
     @Test func anUpgradeWaitsForAHealthyCluster() throws {

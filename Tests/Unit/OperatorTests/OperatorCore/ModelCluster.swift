@@ -10,6 +10,8 @@ import Testing
 /// `next` supports a higher feature level.
 struct ModelCluster {
     static let names = ClusterNames(ObjectKey("ns", "demo"), domain: "cluster.local")
+    static let oldLevel = ClusterPlanner.issuingLevel
+    static let nextLevel = oldLevel + 1
 
     var spec: [String: JSONValue] = [
         "replicas": 3, "image": "old", "storage": ["size": "1Gi"],
@@ -21,6 +23,7 @@ struct ModelCluster {
     var pods: [Int: PodState] = [:]
     var volumes: [Int: VolumeState] = [:]
     var report = ClusterReport()
+    var authorities = Authority.allCases
 
     /// The nodes whose machine has failed.
     var failed: Set<Int> = []
@@ -42,6 +45,7 @@ struct ModelCluster {
     init(replicas: Int64 = 3, crashPeriod: Int = 0) throws {
         self.crashPeriod = crashPeriod
         spec["replicas"] = .integer(replicas)
+        report.featureLevel = Self.oldLevel
         try run(seconds: 40)
         try #require(status.isReady)
         actions = []
@@ -67,6 +71,7 @@ struct ModelCluster {
                 ? .success(report) : .failure(Outcome(.clusterUnavailable, "no quorum"))
         )
         (observed.workload, observed.pods, observed.volumes) = (workload, pods, volumes)
+        observed.authorities = authorities
         observed.isWorkloadObserved = controllerTemplate == workload?.template
         var cluster: Cluster = try decoded ?? resource("ns/demo", .fields(spec))
         decoded = cluster
@@ -113,7 +118,7 @@ struct ModelCluster {
             advancePod(node)
         }
         if seconds % 2 == 0 { controllerTemplate = workload?.template }
-        report.newestFeatureLevel = max(report.featureLevel, images.contains("next") ? 1 : 0)
+        report.newestFeatureLevel = images.contains("next") ? Self.nextLevel : report.featureLevel
         report.canFinalize = images.allSatisfy { $0 == "next" }
         report.underReplicated = report.members.values.count { $0.inSyncReplicas < $0.replicas }
     }
@@ -141,7 +146,7 @@ struct ModelCluster {
                 isReady: false
             )
             joined.remove(node)
-            #expect(template.image != "next" || holdsLevel || report.featureLevel == 1)
+            #expect(template.image != "next" || holdsLevel || report.featureLevel == Self.nextLevel)
             return
         }
         guard !pod.isTerminating else { return pods[node] = nil }

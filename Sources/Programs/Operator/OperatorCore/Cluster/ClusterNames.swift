@@ -1,3 +1,6 @@
+/// One of a cluster's two CAs, as named by `martlet certs init`.
+public enum Authority: String, CaseIterable, Sendable { case client, peer }
+
 /// The names, addresses and labels of a Cluster's objects, which are those of the `martlet` chart.
 public struct ClusterNames: Sendable {
     public static let etcdPort = 2379
@@ -22,19 +25,17 @@ public struct ClusterNames: Sendable {
     public var headless: ObjectKey { suffixed("headless") }
     public var environment: ObjectKey { suffixed("env") }
     public var authorities: ObjectKey { suffixed("ca") }
-    public var serverTLS: ObjectKey { suffixed("tls") }
-    public var peerTLS: ObjectKey { suffixed("peer-tls") }
+    public func tls(_ kind: Authority) -> ObjectKey { suffixed(kind == .peer ? "peer-tls" : "tls") }
     public var admin: ObjectKey { suffixed("admin") }
-    public var secrets: [ObjectKey] { [authorities, serverTLS, peerTLS, admin] }
+    public var secrets: [ObjectKey] { [authorities, tls(.client), tls(.peer), admin] }
 
     public var podDomain: String { "\(headless.name).\(key.namespace).svc.\(domain)" }
     public var serviceHost: String { "\(key.name).\(key.namespace).svc.\(domain)" }
 
-    /// Every name under which clients reach a node.
-    public var serverHosts: [String] {
+    /// The names under which clients reach the Service.
+    var serviceHosts: [String] {
         let service = "\(key.name).\(key.namespace)"
-        return ["*.\(podDomain)", serviceHost, "\(service).svc", service, key.name, "localhost"]
-            + ["127.0.0.1"]
+        return [key.name, service, "\(service).svc", serviceHost]
     }
 
     public var selector: String { "\(Marks.cluster)=\(key.name)" }

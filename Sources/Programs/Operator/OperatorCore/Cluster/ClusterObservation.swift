@@ -37,6 +37,9 @@ public struct ClusterObservation: Sendable {
     public var pods: [Int: PodState] = [:]
     public var volumes: [Int: VolumeState] = [:]
 
+    /// The CAs with which the nodes issue certificates: those for which the user has not given one.
+    public var authorities = Authority.allCases
+
     /// A linearizable view, or why there is none.
     public var report: Result<ClusterReport, Outcome>
 

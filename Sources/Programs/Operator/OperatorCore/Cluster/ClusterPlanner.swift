@@ -5,6 +5,9 @@ public struct ClusterPlanner {
     /// A cluster of more than one node has at least this many, because two tolerate no failure.
     static let foundersMax = 3
 
+    /// The feature level of 0.3.0, the first release whose nodes issue their own certificates.
+    static let issuingLevel = 16
+
     private let spec: ClusterSpec
     private let observed: ClusterObservation
     private let names: ClusterNames
@@ -21,7 +24,7 @@ public struct ClusterPlanner {
         now: Date
     ) throws(Outcome) -> ClusterPlan {
         let spec = try cluster.decodedSpec.get()
-        let desired = try PodTemplate(spec, names)
+        let desired = try PodTemplate(spec, names, observed.authorities)
         let workload = observed.workload ?? initialWorkload(spec, desired, observed)
         guard spec.replicas >= foundersMax || spec.replicas == 1 && workload.replicas == 1 else {
             throw Outcome(
@@ -237,7 +240,11 @@ extension ClusterPlanner {
             Outcome(plan.workload.stable == nil ? .starting : .degraded, $0)
         }
         let rolledBack = status.failedRollout.map { Outcome(.rolledBack, $0.message) }
-        let problem = step ?? rolledBack ?? degraded
+        let isOld = status.newestFeatureLevel ?? .max < Self.issuingLevel
+        let advice = "nodes before 0.3.0 cannot renew certificates: upgrade before they expire"
+        let outdated =
+            isOld && !observed.authorities.isEmpty ? Outcome(.imageOutdated, advice) : nil
+        let problem = step ?? rolledBack ?? degraded ?? outdated
         status.set("Ready", problem == nil, problem ?? healthy, of: object, now: now)
 
         status.reportAvailability(observed, of: object, now: now)

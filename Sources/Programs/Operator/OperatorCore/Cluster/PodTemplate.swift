@@ -19,10 +19,11 @@ public struct PodTemplate: Codable, Sendable, Equatable {
     public let image: String
     let content: JSONValue
 
-    public init(_ spec: ClusterSpec, _ names: ClusterNames) throws(Outcome) {
+    /// The certificates stay mounted beside the CAs, because an image before 0.3.0 uses only those.
+    public init(_ spec: ClusterSpec, _ names: ClusterNames, _ cas: [Authority]) throws(Outcome) {
         let pod = spec.pod ?? [:]
-        var podSpec = Self.podSpec(names, volumes: pod["volumes"]?.elements ?? []).fields
-        podSpec["containers"] = [try Self.container(spec, names)]
+        var podSpec = Self.podSpec(names, cas, pod["volumes"]?.elements ?? []).fields
+        podSpec["containers"] = [try Self.container(spec, names, cas)]
         for name in Self.podFields where pod[name] != nil { podSpec[name] = pod[name] }
         let affinity = podSpec["affinity"]?.fields ?? [:]
         podSpec["affinity"] = .fields(affinity.merging(pod["affinity"]?.fields ?? [:]) { $1 })
@@ -45,7 +46,11 @@ public struct PodTemplate: Codable, Sendable, Equatable {
         ]
     }
 
-    private static func podSpec(_ names: ClusterNames, volumes: [JSONValue]) -> JSONValue {
+    private static func podSpec(
+        _ names: ClusterNames,
+        _ cas: [Authority],
+        _ volumes: [JSONValue]
+    ) -> JSONValue {
         func secret(_ name: String, _ key: ObjectKey) -> JSONValue {
             [
                 "name": .string(name),
@@ -53,10 +58,11 @@ public struct PodTemplate: Codable, Sendable, Equatable {
             ]
         }
         let selector: JSONValue = ["matchLabels": .texts(names.selectorLabels)]
-        let own: [JSONValue] = [
-            ["name": "run", "emptyDir": ["sizeLimit": "1Mi"]], secret("tls", names.serverTLS),
-            secret("peer-tls", names.peerTLS), secret("admin", names.admin),
+        var own: [JSONValue] = [
+            ["name": "run", "emptyDir": ["sizeLimit": "1Mi"]], secret("tls", names.tls(.client)),
+            secret("peer-tls", names.tls(.peer)), secret("admin", names.admin),
         ]
+        if !cas.isEmpty { own.append(secret("authorities", names.authorities)) }
         let otherHosts: JSONValue = [
             "topologyKey": "kubernetes.io/hostname", "labelSelector": selector,
         ]
@@ -81,7 +87,8 @@ public struct PodTemplate: Codable, Sendable, Equatable {
 
     private static func container(
         _ spec: ClusterSpec,
-        _ names: ClusterNames
+        _ names: ClusterNames,
+        _ cas: [Authority]
     ) throws(Outcome) -> JSONValue {
         func mount(_ name: String, _ path: String, isReadOnly: Bool = true) -> JSONValue {
             [
@@ -95,11 +102,12 @@ public struct PodTemplate: Codable, Sendable, Equatable {
                 "periodSeconds": .integer(seconds), "failureThreshold": .integer(failures),
             ]
         }
-        let mounts = [
+        var mounts = [
             mount("data", "/var/lib/martlet", isReadOnly: false),
             mount("run", "/run/martlet", isReadOnly: false), mount("tls", "/etc/martlet/tls"),
             mount("peer-tls", "/etc/martlet/peer-tls"), mount("admin", "/etc/martlet/admin"),
         ]
+        if !cas.isEmpty { mounts.append(mount("authorities", "/etc/martlet/ca")) }
         let ports = ClusterManifests.ports.map { name, number -> JSONValue in
             ["name": .string(name), "containerPort": .integer(number)]
         }
@@ -112,7 +120,7 @@ public struct PodTemplate: Codable, Sendable, Equatable {
             "imagePullPolicy": spec.pod?["imagePullPolicy"],
             "command": ["martlet-pod", "start"] as JSONValue,
             "args": .array(try spec.flags().map(JSONValue.string)),
-            "env": .array(try environment(names, adding: spec.pod?["env"]?.elements ?? [])),
+            "env": .array(try environment(names, cas, adding: spec.pod?["env"]?.elements ?? [])),
             "envFrom": spec.pod?["envFrom"], "ports": .array(ports), "resources": spec.resources,
             "startupProbe": probe("/livez", every: 1, failures: 1_800),
             "livenessProbe": probe("/livez", every: 10, failures: 6),
@@ -128,6 +136,7 @@ public struct PodTemplate: Codable, Sendable, Equatable {
     /// Two values come from a ConfigMap, so that changing them restarts nothing.
     private static func environment(
         _ names: ClusterNames,
+        _ cas: [Authority],
         adding extra: [JSONValue]
     ) throws(Outcome) -> [JSONValue] {
         func shared(_ name: String) -> JSONValue {
@@ -141,12 +150,20 @@ public struct PodTemplate: Codable, Sendable, Equatable {
             field("MARTLET_RACK", "metadata.labels['topology.kubernetes.io/zone']"),
             ["name": "MARTLET_LOG_FORMAT", "value": "json"],
         ]
-        let own: [JSONValue] = [
+        var own: [JSONValue] = [
             field("POD_NAME", "metadata.name"), field("POD_NAMESPACE", "metadata.namespace"),
             ["name": "POD_DOMAIN", "value": .string(names.podDomain)], shared(foundersKey),
             ["name": "POD_TLS", "value": "true"], ["name": "POD_AUTH", "value": "true"],
             ["name": "POD_DRAIN_SECONDS", "value": "45"], shared(holdKey),
         ]
+        let issuing: [JSONValue] = [
+            ["name": "POD_CAS", "value": .string(cas.map(\.rawValue).joined(separator: " "))],
+            [
+                "name": "POD_CERT_HOSTS",
+                "value": .string(names.serviceHosts.joined(separator: " ")),
+            ],
+        ]
+        if !cas.isEmpty { own += issuing }
         let reserved = own.map { $0["name"] }
         if let name = extra.first(where: { reserved.contains($0["name"]) })?["name"]?.string {
             throw Outcome(.invalidSpec, "the operator manages the variable \(name): remove it")

@@ -111,6 +111,5 @@ public enum Marks {
     public static let revision = "martlet.dev/revision"
     public static let image = "martlet.dev/image"
     public static let workload = "martlet.dev/workload"
-    public static let renewAfter = "martlet.dev/renew-after"
     public static let allowDataLoss = "martlet.dev/allow-data-loss"
 }

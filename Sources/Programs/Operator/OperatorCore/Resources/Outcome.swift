@@ -16,6 +16,7 @@ public enum Reason: String, Sendable, CaseIterable {
     case running, completed, failed
     case healthy, starting, degraded, paused, rebalancing, scalingUp, scalingDown, replacingVolume
     case expandingVolume, upgrading, upgradeBlocked, finalizing, rollingBack, rolledBack
+    case imageOutdated
 
     // Only events have these.
     case actionTaken, retained
