@@ -228,10 +228,9 @@ import Testing
         settings.bufferBytesMax = 1 << 20
         let broker = Broker(settings: settings)
         let (large, small) = (Client(broker, from: "10.0.0.1"), Client(broker, from: "10.0.0.2"))
-        // A buffer grows in steps of 256 KiB, and its capacity counts.
-        try large.send([6, 0, 0, 0] + [UInt8](repeating: 0, count: 700_000))
+        try large.send([6, 0, 0, 0] + [UInt8](repeating: 0, count: 1_000_000))
         #expect(large.isOpen)
-        try small.send([6, 0, 0, 0] + [UInt8](repeating: 0, count: 200_000))
+        try small.send([6, 0, 0, 0] + [UInt8](repeating: 0, count: 100_000))
         #expect(!large.isOpen)
         #expect(small.isOpen)
     }

@@ -17,7 +17,7 @@ import Testing
         listen-client-http-urls advertise-client-urls listen-metrics-urls listen-peer-urls
         initial-advertise-peer-urls initial-cluster initial-cluster-state initial-cluster-token
         peer-skip-client-san-verification self-signed-cert-validity discovery-srv discovery-srv-name
-        max-concurrent-streams join-unencrypted allow-unreliable-sync
+        max-concurrent-streams join-unencrypted allow-unreliable-sync allow-plaintext cert-host
         """.split(whereSeparator: \.isWhitespace).map(String.init)
 
     private static let names =

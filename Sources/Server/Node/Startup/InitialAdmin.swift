@@ -46,11 +46,13 @@ public final class InitialAdmin: Sendable {
                 do {
                     try await Self.secure(node, password: password, log: log)
                     break
-                } catch  where .now >= nextWarning {
-                    nextWarning = .now + Self.warningInterval
-                    let message = "clients are refused until the initial admin is created"
-                    log.tell(LogRecord(.warn, message, [.text("error", "\(error)")]))
-                } catch {}
+                } catch {
+                    if .now >= nextWarning {
+                        nextWarning = .now + Self.warningInterval
+                        let message = "clients are refused until the initial admin is created"
+                        log.tell(LogRecord(.warn, message, [.text("error", "\(error)")]))
+                    }
+                }
                 guard (try? await Task.sleep(for: Self.retryInterval)) != nil else { return }
             }
             // If this fails, the next start finds that the cluster has an admin.
