@@ -82,8 +82,14 @@ def check_stored_data(node, *flags):
 def test_a_cluster_is_encrypted_node_by_node_and_then_repaired_and_recovered(make_cluster):
     cluster = make_cluster(3, secured=True, start=False, flags=["--record-memory-bytes", "8MiB"])
     n1, n2, n3 = cluster.nodes
-    for node in (n1, n2):
-        node.flags += [KEY_FILE, new_key(node.folder / "wrapping.key")]
+    key = os.urandom(32).hex()
+
+    def give_key(node):
+        (node.folder / "wrapping.key").write_text(key)
+        node.flags += [KEY_FILE, node.folder / "wrapping.key"]
+
+    give_key(n1)
+    give_key(n2)
     cluster.start()
     cluster.etcd().put(CANARY, CANARY)
     # These exceed the record memory, so they are flushed to segments.
@@ -94,10 +100,10 @@ def test_a_cluster_is_encrypted_node_by_node_and_then_repaired_and_recovered(mak
 
     n4 = cluster.new_node()
     with (
-        ServiceRunbook(cluster, PAGE, "Encrypt an existing cluster") as runbook,
+        ServiceRunbook(cluster, "docs/operations/recovery.md", "Replace a node without a token") as runbook,
         ThreadPoolExecutor() as pool,
     ):
-        runbook.run("openssl", on=n4)
+        give_key(n4)
         replacing = pool.submit(runbook.run, "cluster replace", timeout=240)
         wait_until(
             lambda: replacing.done() or n4.peer in cluster.etcdctl("member", "list").stdout,
@@ -126,7 +132,6 @@ def test_a_cluster_is_encrypted_node_by_node_and_then_repaired_and_recovered(mak
     for node in cluster.running:
         node.kill()
     for node in (n1, n2, n4):
-        key = (node.folder / "wrapping.key").read_text().strip()
         assert leaks(node, key.encode(), bytes.fromhex(key)) == set()
         assert key not in node.log
 
@@ -139,13 +144,14 @@ def test_a_cluster_is_encrypted_node_by_node_and_then_repaired_and_recovered(mak
 def test_both_keys_are_rotated_and_a_backup_is_restored(make_cluster):
     cluster = make_cluster(1, start=False)
     node = cluster.nodes[0]
-    with ServiceRunbook(cluster, PAGE, "Use a key file") as runbook:
+    with ServiceRunbook(cluster, PAGE, "Use a key file", {"ssh root@10.0.0.1 ": ""}) as runbook:
         runbook.run("openssl")
+        runbook.run("install")
         runbook.run("martlet.yaml")
         runbook.run("systemctl")
         cluster.etcd().put(b"before", CANARY)
         (node.folder / "old.key").write_text((node.folder / "wrapping.key").read_text())
-        for command in ("status", "openssl", "rewrap", "mv"):
+        for command in ("status", "openssl", "install", "rewrap", "mv"):
             runbook.run(command)
         stale = (node.data / "keyring.json").read_bytes()
         runbook.run("rotate")

@@ -85,6 +85,9 @@ def lose_the_founder(machines):
     sync(machines)
     machines.eventually("{ martlet cluster status || true; } | grep 'n1.*\\(down\\|unreachable\\)'")
     assert_first_data_is_there(machines)
+    login = f"--password-file {machines.folder}/reader/admin.txt"
+    assert "blue" in machines.shell(f"martlet kv get color {login}", "n2").stdout
+    assert "no password for user admin" in machines.shell("martlet doctor", "n2", check=False).stderr
 
 
 def add_a_tenant(machines):
@@ -169,9 +172,12 @@ def restore(machines):
     for node in NODES:
         assert machines.services[node].stop(signal.SIGKILL) == -signal.SIGKILL
         shutil.rmtree(machines.folder / node / "var/lib/martlet")
-    machines.shell("cp old.txt admin.txt")  # The new cluster's admin has the initial password.
+    # Only the files of a node that joined are left.
+    shutil.rmtree(saved := machines.folder / "n1/etc/martlet")
+    shutil.copytree(machines.folder / "n2/etc/martlet", saved)
     for step in guide("restore", "Restore after a disaster"):
         if "backup restore" in step.command:
+            shutil.copy(saved / "admin-password", machines.folder / "reader/admin.txt")
             grow(machines)
         machines.run_step(step)
     assert_first_data_is_there(machines)

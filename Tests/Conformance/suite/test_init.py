@@ -11,6 +11,7 @@ from contextlib import ExitStack
 import pytest
 
 from harness import MARTLET, ROOT, Process, run, wait_until
+from harness.machines import guide
 from harness.network import Network
 
 # Answers as a node would, with the time of its second argument.
@@ -194,6 +195,100 @@ def test_concurrent_joins_share_no_use(site):
     with ThreadPoolExecutor() as pool:
         codes = pool.map(lambda number: site.join(number, token, check=False).returncode, range(2, 6))
     assert sorted(codes) == [0, 77, 77, 77]
+
+
+@pytest.mark.long
+def test_a_refused_join_leaves_the_token_unused(site):
+    site.set_up(1, "init")
+    site.start(1)
+    site.join(2, site.token())
+    assert (
+        "no node has started at https://127.0.0.2:2380" in site.admin("cluster", "status", check=False).stderr
+    )
+    fails(
+        site.set_up(2, "join", "127.0.0.1", "--token", site.token(), "--host", "127.0.0.9", check=False),
+        1,
+        "Start over",
+    )
+    site.start(2)
+    site.join(3, site.token())
+    site.start(3)
+    wait_until(lambda: "voters: 3 of 3" in site.admin("cluster", "health", check=False).stdout)
+    token = site.token()
+    site.nodes[3].stop()
+    fails(site.join(4, token, check=False), 69, "while another is down")
+    site.start(3)
+    site.join(5, token)
+    fails(site.join(4, token, check=False), 77, "used up")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "page", [("recovery", "Replace a node"), ("encryption", "Encrypt an existing cluster")]
+)
+def test_a_node_is_replaced_as_printed(site, page):
+    site.set_up(1, "init")
+    site.start(1)
+    for number in (2, 3):
+        site.join(number, site.token())
+        site.start(number)
+    wait_until(lambda: "voters: 3 of 3" in site.admin("cluster", "health", check=False).stdout)
+    (site.folder / "wrapping.key").write_text("5a" * 16 + "c3" * 16)
+
+    def words(step, token=""):
+        text = step.command.partition("#")[0].replace("10.0.0.", "127.0.0.").replace("TOKEN", token)
+        return text.replace("/etc/martlet", str(site.folder)).removeprefix("sudo ").split()[1:]
+
+    create, replace, join = guide(*page)
+    token = site.admin(*words(create)).stdout.split()[-1]
+    with ThreadPoolExecutor() as pool:
+        replacing = pool.submit(site.admin, *words(replace), timeout=240)
+        wait_until(lambda: "not started" in site.admin("cluster", "status", check=False).stdout)
+        site.set_up(4, *words(join, token))
+        site.start(4)
+        assert "martlet cluster token create" in replacing.result().stderr
+    assert site.nodes[3].wait(60) == 3 and "martlet join" in site.nodes[3].log
+
+
+def test_other_ports_are_advertised_and_listeners_are_added(site):
+    def moved(number):
+        ports = {"etcd": 12379, "kafka": 19092, "peer": 2390}
+        settings = [f"{name}=0.0.0.0:{port + number}" for name, port in ports.items()]
+        settings += [
+            f"listener=protocol=kafka,name=ext,address=0.0.0.0:{29092 + number}",
+            "cert-lifetime=60s",
+        ]
+        return [word for setting in settings for word in ("--set", setting)]
+
+    plain = "listener=protocol=http,name=admin,address=127.0.0.1:8443"
+    fails(site.set_up(1, "init", "--set", plain + ",tls=off", check=False), 64, "listener named admin")
+    assert not (site.folder / "1").exists()
+    site.set_up(1, "init", *moved(1))
+    site.start(1)
+    site.set_up(2, "join", "127.0.0.1", "--token", site.token(), *moved(2))
+    site.start(2)
+    site.admin("topic", "create", "orders")
+    site.admin("produce", "orders", "one")
+    assert "127.0.0.2:12381" in site.admin("cluster", "status", check=False).stdout
+    assert "advertise=127.0.0.2:29094" in (site.folder / "2/martlet.yaml").read_text()
+    report = site.admin("doctor", check=False).stdout
+    assert "install a new certificate" not in report, report
+
+
+def test_a_host_that_is_not_this_machine_is_reported(site):
+    site.network.run("sh", "-ec", "ip link add lan up type bridge; ip address add 10.0.0.1/24 dev lan")
+
+    def init(name, *hosts):
+        files = ["--config", site.folder / name / "martlet.yaml", "--data-dir", site.folder / name / "data"]
+        return site.martlet(
+            "init", "--no-service", *files, *(f"--host={host}" for host in hosts), check=False
+        )
+
+    fails(init("typo", "10.0.0.55"), 64, "which has 10.0.0.1")
+    for name, hosts in {"forwarded": ["10.0.0.55", "10.0.0.1"], "nat": ["192.0.2.1"]}.items():
+        done = init(name, *hosts)
+        assert done.returncode == 0 and "not an address of this machine" in done.stderr, done.stderr
+    assert "--host" not in init("own", "10.0.0.1").stderr
 
 
 def test_only_the_packaged_settings_are_replaced(site):

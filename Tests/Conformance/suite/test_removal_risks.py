@@ -185,7 +185,7 @@ def test_a_lost_node_is_replaced_by_the_runbook(make_cluster):
     cluster.wait_for_brokers()
     for flags in (["--dry-run"], []):
         assert "would have no quorum" in cluster.cli("cluster", "remove", "n2", *flags, check=False).stderr
-    book = ServiceRunbook(cluster, "docs/operations/recovery.md", "Replace a node")
+    book = ServiceRunbook(cluster, "docs/operations/recovery.md", "Replace a node without a token")
     with ThreadPoolExecutor() as pool:
         replacing = pool.submit(book.run, "cluster replace", timeout=240)
         wait_until(lambda: replacing.done() or "" in members(cluster), "the learner")

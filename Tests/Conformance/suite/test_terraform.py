@@ -22,7 +22,7 @@ from harness.tenants import Account
 pytestmark = pytest.mark.skipif(not TOFU, reason="OpenTofu is not installed")
 
 PAGE = (ROOT / "docs/operations/terraform.md").read_text()
-EXAMPLE = re.search(r"```hcl\n(.*?)```", PAGE, re.S)[1]
+EXAMPLE = re.search(r"```hcl\n(.*?)```", PAGE, re.S)[1].replace('= "admin"', '= "root"', 1)
 IMPORTS = [shlex.split(line)[2:] for line in PAGE.splitlines() if line.startswith("tofu import ")]
 
 

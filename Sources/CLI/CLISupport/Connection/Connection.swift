@@ -95,13 +95,21 @@ package struct Connection: Sendable {
     }
 
     package func unreachable(_ reason: String) -> CommandFailure {
-        CommandFailure(
+        let check = "check that the nodes are running, and check \(settings.endpointsOption)"
+        let fix =
+            switch settings.origin {
+            case .builtIn:
+                "start a node (martlet start --dev), or name yours with --endpoints or a context"
+            case .context where !settings.endpoints.contains(","):
+                "\(check); to fail over, list all nodes: "
+                    + settings.advice(adding: "\(settings.endpointsOption) HOST:PORT,HOST:PORT")
+            case .context, .flag, .environment: check
+            }
+        return CommandFailure(
             .unavailable,
             failure: "cannot connect to \(settings.endpoints)",
             cause: reason,
-            fix: settings.origin == .builtIn
-                ? "start a node (martlet start --dev), or name yours with --endpoints or a context"
-                : "check that the nodes are running, and check \(settings.endpointsOption)"
+            fix: fix
         )
     }
 

@@ -101,7 +101,8 @@ struct ConnectionDiagnosis {
                 failure: "\(endpoint) requires TLS",
                 cause: "without --cacert, commands connect in plaintext",
                 fix: settings.advice(adding: "--cacert FILE")
-                    + ", with the CA of the node's certificate"
+                    + ", with the CA of the node's certificate; 'martlet init' and 'martlet join' "
+                    + "put it in /etc/martlet/ca/client-ca.pem"
             )
         }
         let found = usesTLS ? await probe.service(tls: connection.access.tls) : inPlaintext

@@ -39,7 +39,7 @@ extension Cluster {
                     Output.message("start it:  \(command)")
                 }
                 if let note = member.standbyNote { Output.note(note) }
-                Output.note(NewMember.reminder)
+                Output.note(new.reminder)
             }
         }
     }

@@ -108,7 +108,7 @@ extension Cluster {
             let added = try await client.addMember(new.url, learner: true, isReplacement: true)
             output.step("added learner \(added.hex) at \(new.url)")
             output.step("start it:  \(new.startCommand(joining: target))")
-            Output.note(NewMember.reminder)
+            Output.note(new.reminder)
             return added
         }
 

@@ -15,8 +15,8 @@ struct ClusterSecure: AsyncParsableCommand {
         discussion: """
             Afterwards, anonymous clients are rejected, and a user needs an ACL unless it is an \
             admin. You must connect as one of the admins, so that you cannot lock yourself out:
-              martlet user create root
-              martlet cluster secure --admin root --user root
+              martlet user create admin
+              martlet cluster secure --admin admin --user admin
             """
     )
 

@@ -67,7 +67,7 @@ extension Cluster {
                 }
                 if let denial = rows.compactMap(\.error).first(where: \.isDenial) { throw denial }
                 for row in rows {
-                    if let error = row.error { Output.note("\(row.member.label): \(error)") }
+                    if let problem = row.problem { Output.note("\(row.member.label): \(problem)") }
                 }
                 for note in logs?.notes ?? [] { Output.note(note) }
                 if !rows.allSatisfy(\.isHealthy) { throw ExitCode.degraded }
@@ -148,6 +148,12 @@ private struct NodeStatus {
     }
 
     var isHealthy: Bool { status != nil && summary?.isDown != true }
+
+    var problem: String? {
+        guard member.name.isEmpty else { return error?.description }
+        return "no node has started at \(member.peerURLs.joined(separator: ",")); if that address "
+            + "is wrong, run 'martlet cluster remove \(member.hex)'"
+    }
 
     private var role: String {
         guard let status else {

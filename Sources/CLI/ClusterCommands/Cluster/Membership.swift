@@ -36,8 +36,15 @@ struct NewMember {
             + (Self.useTLS(members) ? tls : "")
     }
 
-    static let reminder =
-        "add the other nodes' TLS, OIDC and --listener settings: they are not replicated"
+    /// What `startCommand` leaves out, and the shorter way where there is one.
+    var reminder: String {
+        let settings =
+            "add the other nodes' TLS, OIDC and --listener settings: they are not replicated"
+        guard Self.useTLS(members), let peer = PeerURL(url) else { return settings }
+        return "\(settings). If 'martlet init' made the cluster, use instead the join command that "
+            + "'martlet cluster token create' prints, with --host \(peer.host)"
+            + (peer.port == 2_380 ? "" : " and a peer setting for port \(peer.port)")
+    }
 }
 
 extension Member {

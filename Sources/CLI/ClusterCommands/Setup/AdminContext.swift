@@ -4,14 +4,16 @@ import MartletCLISupport
 import MartletHost
 import MartletNode
 
-/// The context with which the founder of a cluster administers it.
+/// The context with which the admin runs commands on a node.
 struct AdminContext {
     let name: String
     let endpoint: String
     let authorityFile: String
-    let password: String
 
-    /// Saves it as the current context of this user and, under sudo, of the user that ran that.
+    /// Without one, commands ask for it, and the context does not displace another as the current one.
+    let password: String?
+
+    /// Saves it for this user and, under sudo, for the user that ran that.
     ///
     /// Returns its name in the latter's file.
     func save() throws -> String {
@@ -49,9 +51,11 @@ struct AdminContext {
             var context = Context(name: saved)
             (context[.endpoints], context[.user]) = (endpoint, InitialAdmin.user)
             context[.cacert] = authorityFile
-            context[.passwordFile] = try store.saveImported(password, as: .passwordFile)
+            context[.passwordFile] =
+                try password.map { try store.saveImported($0, as: .passwordFile) }
+                ?? list.contexts.first { $0.name == saved }?[.passwordFile]
             list.contexts = list.contexts.filter { $0.name != saved } + [context]
-            list.current = saved
+            if password != nil || list.current == nil { list.current = saved }
         }
         return saved
     }

@@ -53,12 +53,7 @@ struct Init: AsyncParsableCommand {
         }
         let password = try Password.read(from: setup.directory.adminPassword)
         try await setup.writeSettings()
-        let context = try AdminContext(
-            name: setup.node.name,
-            endpoint: Address.authority(setup.node.clientURLs.first?[...] ?? ""),
-            authorityFile: AuthorityRole.client.certificate(in: setup.authorities),
-            password: password
-        ).save()
+        let context = try setup.saveContext(password: password)
         let token = options.skipsService ? nil : try await start(setup, password: password)
         try setup.directory.finish()
         report(setup, context: context, token: token)

@@ -13,6 +13,7 @@ struct Join: AsyncParsableCommand {
         discussion: """
             'martlet init' and 'martlet cluster token create' print this command. It verifies the cluster \
             by the token, gets its CAs, adds the member, writes the settings and starts the service. \
+            It saves a context for this node, with which commands ask for the admin's password. \
             If it is interrupted, run it again. It never overwrites data or your own settings.
             """
     )
@@ -61,6 +62,13 @@ struct Join: AsyncParsableCommand {
             setup.newSettings?["join"] = grant.peers
         }
         try await setup.writeSettings()
+        do {
+            _ = try setup.saveContext(password: nil)
+        } catch let error as CLIError {
+            Output.warn("no context was saved: \(error)")
+        } catch let failure as CommandFailure {
+            Output.warn("no context was saved: \(failure.error)")
+        }
         if !options.skipsService { try await setup.startService() }
         try setup.directory.finish()
         options.output.show(

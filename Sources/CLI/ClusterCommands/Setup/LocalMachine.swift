@@ -1,4 +1,5 @@
 import Glibc
+import MartletCLISupport
 import MartletHost
 import MartletPKI
 import NIOCore
@@ -40,15 +41,64 @@ enum LocalMachine {
             + Set([hostName, canonicalName]).filter(CertificateAuthority.isValidHost).sorted()
     }
 
+    /// Warns if the advertised host is not this machine's, which is right behind NAT or with split DNS.
+    ///
+    /// A neighbour's address is refused, unless another of the hosts shows that it is meant to forward.
+    static func check(hosts: [String]) async throws(CLIError) {
+        guard let host = hosts.first else { return }
+        let advice = "go on only if other machines reach this one by it"
+        guard let address = resolve(host) else {
+            return Output.warn("--host \(host) does not resolve here; \(advice)")
+        }
+        if await isOwn(address) { return }
+        let finding =
+            "--host \(host)\(address == host ? "" : " (\(address))") is not an address of this "
+            + "machine, which has \(addresses.isEmpty ? "none" : addresses.joined(separator: ", "))"
+        guard let own = ownAddress(inSubnetOf: address), !hosts.contains(own) else {
+            return Output.warn("\(finding); \(advice)")
+        }
+        throw CLIError(
+            failure: finding,
+            cause: "it is in the same subnet, so it is probably mistyped; nothing was changed",
+            fix: "correct it; if it forwards to this machine, add --host \(own) after it"
+        )
+    }
+
+    private static func resolve(_ host: String) -> String? {
+        (try? SocketAddress.makeAddressResolvingHost(host, port: 0))?.ipAddress
+    }
+
+    private static func isOwn(_ address: String) async -> Bool {
+        await bindingError(host: address, port: 0) != EADDRNOTAVAIL
+    }
+
+    /// For IPv4 only.
+    private static func ownAddress(inSubnetOf address: String) -> String? {
+        func bits(_ text: String?) -> UInt32? {
+            let octets = text?.split(separator: ".").compactMap { UInt8($0) } ?? []
+            return octets.count == 4 ? octets.reduce(0) { $0 << 8 | UInt32($1) } : nil
+        }
+        return ((try? System.enumerateDevices()) ?? []).first { device in
+            guard let other = bits(address), let own = bits(device.address?.ipAddress),
+                let mask = bits(device.netmask?.ipAddress)
+            else { return false }
+            return (own ^ other) & mask == 0
+        }?.address?.ipAddress
+    }
+
     /// Whether another program listens at the address.
     static func isTaken(_ address: Address) async -> Bool {
+        await bindingError(host: address.host, port: address.port) == EADDRINUSE
+    }
+
+    private static func bindingError(host: String, port: Int) async -> CInt? {
         do {
             try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
                 .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-                .bind(host: address.host, port: address.port).get().close()
-            return false
+                .bind(host: host, port: port).get().close()
+            return nil
         } catch {
-            return (error as? IOError)?.errnoCode == EADDRINUSE
+            return (error as? IOError)?.errnoCode
         }
     }
 

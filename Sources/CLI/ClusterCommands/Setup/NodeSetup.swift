@@ -10,6 +10,14 @@ import NIOSSL
 /// The steps that `martlet init` and `martlet join` share; each can be repeated after an interruption.
 struct NodeSetup {
     private static let startTimeout = Duration.seconds(120)
+    private static let startOver =
+        "remove any member that 'martlet cluster status' shows as not started, and see "
+        + "\"Start over\" in docs/operations/bootstrap.md"
+    private static let unusableAdminListener = CLIError(
+        failure: "other machines could not join through the listener named admin",
+        cause: "it needs tls=on, and must not require client certificates",
+        fix: "correct that --set, or give your listener another name"
+    )
 
     let directory: SetupDirectory
 
@@ -44,6 +52,9 @@ struct NodeSetup {
             if isUsed, unfinished == nil { throw Self.used(former.dataDirectory) }
             // Only what an unfinished run wrote, and no node has used, may change with the options.
             if isUsed || existing != unfinished {
+                if let host = options.hosts.first, former.authority?.hosts.contains(host) == false {
+                    throw Self.otherHost(than: host, in: path)
+                }
                 (node, hasData) = (former, isUsed)
                 Output.note("keeping \(path), which takes precedence over this command's options")
                 return
@@ -64,6 +75,8 @@ struct NodeSetup {
         (node, hasData) = (try SettingsFile.configuration(settings.text, at: path), false)
         newSettings = settings
         if try Self.isUsed(node.dataDirectory) { throw Self.used(node.dataDirectory) }
+        guard adminListener?.requiresLogin == false else { throw Self.unusableAdminListener }
+        try await LocalMachine.check(hosts: options.hosts)
         if !options.skipsService { try await checkPorts() }
     }
 
@@ -88,9 +101,10 @@ struct NodeSetup {
                         .timedOut,
                         failure: "node \(node.name) has started, but does not serve yet",
                         cause:
-                            "it is still copying data, or the nodes cannot reach each other's port 2380",
+                            "it is still copying data, or the others cannot reach it at \(peerAddress)",
                         fix:
-                            "see what it waits for with '\(SystemService.logCommand)', and run this command again"
+                            "see what it waits for with '\(SystemService.logCommand)', and run this "
+                            + "command again; if that address is wrong, \(Self.startOver)"
                     )
                 }
                 try await Task.sleep(for: .milliseconds(200))
@@ -112,6 +126,18 @@ struct NodeSetup {
     }
 
     var adminListener: ListenerConfiguration? { node.listeners(of: .http).first { $0.tls != nil } }
+
+    var peerAddress: String { (node.peerAdvertised ?? node.peer)?.description ?? "" }
+
+    /// Saves the admin's context for this node, and returns its name; only the founder has the password.
+    func saveContext(password: String?) throws -> String {
+        try AdminContext(
+            name: node.name,
+            endpoint: Address.authority(node.clientURLs.first?[...] ?? ""),
+            authorityFile: AuthorityRole.client.certificate(in: authorities),
+            password: password
+        ).save()
+    }
 
     var authorities: String { node.authority?.directory ?? directory.authorities }
 
@@ -153,6 +179,14 @@ struct NodeSetup {
             fix:
                 "to add other machines, run 'martlet cluster token create'; to discard the node and "
                 + "its data, see \"Start over\" in docs/operations/bootstrap.md"
+        )
+    }
+
+    private static func otherHost(than host: String, in path: String) -> CommandFailure {
+        CommandFailure(
+            failure: "this machine was set up with another --host than \(host)",
+            cause: "the cluster may know it by the one in \(path), so nothing was changed",
+            fix: "leave out --host to keep that one; to change it, \(startOver)"
         )
     }
 

@@ -35,20 +35,14 @@ struct SettingsFile {
         let isLocal = Address(host: hosts[0], port: 1).isLoopback
         let bound = isLocal ? hosts[0] : hosts[0].contains(":") ? "::" : "0.0.0.0"
         func listening(_ port: Int) -> String { Address(host: bound, port: port).description }
-        func advertised(_ port: Int) -> String { Address(host: hosts[0], port: port).description }
-        let admin = "address=\(listening(Self.adminPort)),advertise=\(advertised(Self.adminPort))"
-        let membership: (name: String, values: [String]) =
-            author == .initialize
-            ? ("cluster", ["\(name)=\(advertised(2_380))"])
-            : ("peer-advertised", [advertised(2_380)])
+        let membership = author == .initialize ? "cluster" : "peer-advertised"
         lines =
             [
                 ("name", [name]), ("data-dir", [dataDirectory]),
-                ("etcd", [listening(2_379)]), ("etcd-advertised", [advertised(2_379)]),
-                ("kafka", [listening(9_092)]), ("kafka-advertised", [advertised(9_092)]),
-                ("resp", [listening(6_379)]), ("http", [listening(8_080)]),
-                ("listener", ["protocol=http,name=admin,\(admin),tls=on"]),
-                ("peer", [listening(2_380)]), membership, ("cert-host", hosts),
+                ("etcd", [listening(2_379)]), ("etcd-advertised", []),
+                ("kafka", [listening(9_092)]), ("kafka-advertised", []),
+                ("resp", [listening(6_379)]), ("http", [listening(8_080)]), ("listener", []),
+                ("peer", [listening(2_380)]), (membership, []), ("cert-host", hosts),
             ]
         lines += own
         let given = options.settings.map { text in
@@ -58,6 +52,14 @@ struct SettingsFile {
             )
         }
         for name in given.map(\.name) { self[name] = given.filter { $0.name == name }.map(\.value) }
+        let hasAdmin = self["listener"].contains {
+            Self.field("protocol", of: $0) == "http" && Self.field("name", of: $0) == "admin"
+        }
+        if !hasAdmin {
+            let admin = "protocol=http,name=admin,address=\(listening(Self.adminPort)),tls=on"
+            self["listener"].insert(admin, at: 0)
+        }
+        advertise(hosts[0], isChosen: !options.hosts.isEmpty)
         let redis = Address(host: bound, port: 6_379)
         if self["resp"] == [redis.description], await LocalMachine.isTaken(redis) {
             self["resp"] = []
@@ -65,6 +67,40 @@ struct SettingsFile {
                 "port 6379 is in use; to serve Redis clients, set resp in \(options.config)"
             )
         }
+    }
+
+    /// Fills in the advertised addresses that were not given, from those on which the node listens.
+    private mutating func advertise(_ host: String, isChosen: Bool) {
+        func advertised(_ text: String) -> String? {
+            guard let bound = Address(text) else { return nil }
+            let isOwnHost = !bound.isWildcard && (bound.isLoopback || !isChosen)
+            return Address(host: isOwnHost ? bound.host : host, port: bound.port).description
+        }
+        func derived(from name: String) -> [String] {
+            let given = self["\(name)-advertised"]
+            let bound = self[name].flatMap { $0.split(separator: ",") }.map(\.trimmed)
+            return given.isEmpty ? bound.compactMap(advertised) : given
+        }
+        let (etcd, kafka) = (derived(from: "etcd"), derived(from: "kafka"))
+        let peer = derived(from: "peer")
+        self["etcd-advertised"] = etcd
+        self["kafka-advertised"] = kafka
+        if author == .join {
+            self["peer-advertised"] = peer
+        } else if self["cluster"].isEmpty, let name = self["name"].first {
+            self["cluster"] = peer.map { "\(name)=\($0)" }
+        }
+        self["listener"] = self["listener"].map { listener in
+            guard Self.field("advertise", of: listener) == nil,
+                let address = Self.field("address", of: listener).flatMap(advertised)
+            else { return listener }
+            return "\(listener),advertise=\(address)"
+        }
+    }
+
+    private static func field(_ name: String, of listener: String) -> String? {
+        listener.split(separator: ",").map(\.trimmed).first { $0.hasPrefix("\(name)=") }
+            .map { String($0.dropFirst(name.count + 1)) }
     }
 
     subscript(name: String) -> [String] {

@@ -92,7 +92,10 @@ extension NodeEnding {
             CLIError(
                 failure: "this node was removed from the cluster",
                 cause: "a removed member's ID and data cannot be used again",
-                fix: "to rejoin as a new member: martlet cluster add HOST:PORT, then "
+                fix:
+                    "to rejoin as a new member, see \"Start over\" in docs/operations/bootstrap.md, "
+                    + "and run 'martlet join HOST --token TOKEN'; without a ca-dir: "
+                    + "martlet cluster add HOST:PORT, then "
                     + "martlet start --name NAME --peer HOST:PORT --join HOST:PORT --data-dir EMPTY_DIR"
             )
         case .diskRefused(let reason): .refusedDisk(reason)

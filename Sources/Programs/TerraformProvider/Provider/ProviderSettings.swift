@@ -20,7 +20,7 @@ struct ProviderSettings {
             "user",
             .string,
             .optional,
-            "The login, such as `root` or `acme/admin`. Default: `MARTLET_USER`."
+            "The login, such as `admin` or `acme/admin`. Default: `MARTLET_USER`."
         ),
         Attribute(
             "password",

@@ -233,6 +233,7 @@ struct ClusterJoin {
         }
         let address = node.peerAdvertised ?? node.peer
         guard let own = entries.first(where: { $0.address == address }) else {
+            if let address, address.isWildcard { throw Self.notAdvertised(address) }
             throw notAdded(address?.description ?? "HOST:PORT", options: options)
         }
         let id = own.node.hex
@@ -249,6 +250,14 @@ struct ClusterJoin {
         }
         let peers = entries.filter { $0.node != own.node }
         return JoinResponse(cluster: cluster, node: own.node, peers: peers)
+    }
+
+    private static func notAdvertised(_ address: Address) -> CLIError {
+        CLIError(
+            failure: "the cluster has no member at \(address)",
+            cause: "other nodes cannot dial a wildcard, so this node must advertise an address",
+            fix: "set --peer-advertised HOST:\(address.port), and add the member with that address"
+        )
     }
 
     private func notAdded(_ address: String, options: String) -> CLIError {

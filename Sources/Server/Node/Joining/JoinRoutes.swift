@@ -85,7 +85,10 @@ struct JoinRoutes: APIRoutes {
         }
     }
 
-    /// Each step can be repeated, and none uses up the token for a request that cannot succeed.
+    /// Each step can be repeated.
+    ///
+    /// A use is reserved before the member is added, and released if that is refused. It is final before
+    /// the keys are sent, so a concurrent request of the same machine cannot release it afterwards.
     private func admit(
         _ body: JoinRequest,
         at peer: Address,
@@ -98,13 +101,29 @@ struct JoinRoutes: APIRoutes {
             from: SessionPeer(host: caller.host, isLoopback: false)
         )
         let image = try await caller.node.currentMetadata()
-        guard let record = JoinTokenRecord.all(in: image).first(where: { $0.matches(token) })
-        else { throw Self.unknownToken }
-        let redeemed = try record.redeemed(by: body.claim, at: Runtime.wallMilliseconds)
+        let now = Runtime.wallMilliseconds
+        _ = try Self.record(of: token, in: image).reserved(for: body.claim, at: now)
+        func update(_ change: (JoinTokenRecord) throws -> JoinTokenRecord) async throws {
+            let record = try Self.record(of: token, in: await caller.node.currentMetadata())
+            let changed = try change(record)
+            if changed != record { try await Self.store(changed, replacing: record, with: client) }
+        }
         let url = Address.secureScheme + peer.description
-        let isAdded = try Self.isAdded(body.name, at: url, in: image)
-        if redeemed != record { try await Self.store(redeemed, replacing: record, with: client) }
-        if !isAdded { try await Self.addMember(at: url, with: client) }
+        if try !Self.isAdded(body.name, at: url, in: image) {
+            try await update { try $0.reserved(for: body.claim, at: now) }
+            // The member is a learner in each group until it has caught up, so it costs no quorum.
+            do {
+                try await client.cluster().call(MemberAddRequest(peerURLs: [url]))
+            } catch {
+                if Self.isRefusal(error) { try await update { $0.released(by: body.claim) } }
+                throw APIError(
+                    .unavailable,
+                    "no member can be added while another is down or has not started: "
+                        + APIError(error).message
+                )
+            }
+        }
+        try await update { try $0.redeemed(by: body.claim, at: now) }
         return JoinGrant(
             peerCa: peerCA.bundle,
             peerKey: peerCA.key,
@@ -113,6 +132,23 @@ struct JoinRoutes: APIRoutes {
             peers: image.members.flatMap(\.peerURLs).filter { $0 != url }
                 .map { Address.authority($0[...]) }
         )
+    }
+
+    private static func record(
+        of token: JoinToken,
+        in image: MetadataImage
+    ) throws(APIError) -> JoinTokenRecord {
+        guard let record = JoinTokenRecord.all(in: image).first(where: { $0.matches(token) })
+        else { throw unknownToken }
+        return record
+    }
+
+    /// Whether the member has certainly not been added.
+    private static func isRefusal(_ error: any Error) -> Bool {
+        guard let error = error as? ClientError else { return false }
+        if error.reason == .unhealthyCluster { return true }
+        return error.status != nil && !error.isTransient
+            && ![.outcomeUnknown, .timedOut, .cancelled].contains(error.reason)
     }
 
     /// Whether an earlier attempt or `cluster replace` has added the member, which has not started since.
@@ -134,30 +170,17 @@ struct JoinRoutes: APIRoutes {
 
     /// Fails if another request has changed the record since it was read, so no use is counted twice.
     private static func store(
-        _ redeemed: JoinTokenRecord,
+        _ changed: JoinTokenRecord,
         replacing record: JoinTokenRecord,
         with client: NodeClient
     ) async throws(APIError) {
-        let change = ChangeJoinTokens(action: "RedeemJoinToken", stored: [redeemed])
+        let change = ChangeJoinTokens(action: "RedeemJoinToken", stored: [changed])
         do {
             try await client.perform(Conditional(change, if: [.cluster(having: [record.setting])]))
         } catch {
             throw APIError(
                 .unavailable,
                 "the token's use was not recorded: \(APIError(error).message)"
-            )
-        }
-    }
-
-    /// The member is a learner in each group until it has caught up, so one that never starts costs no quorum.
-    private static func addMember(at url: String, with client: NodeClient) async throws(APIError) {
-        do {
-            try await client.cluster().call(MemberAddRequest(peerURLs: [url]))
-        } catch {
-            throw APIError(
-                .unavailable,
-                "no member can be added while another is down or has not started: "
-                    + APIError(error).message
             )
         }
     }

@@ -5,7 +5,7 @@ internal import MartletOperations
 
 /// What the cluster keeps of a join token, in an internal cluster setting.
 ///
-/// The value is `SECRET_HASH EXPIRY_MS USES CLAIM_HASH…`.
+/// The value is `SECRET_HASH EXPIRY_MS USES CLAIM_HASH…`, where `?` follows a claim whose use is only reserved.
 struct JoinTokenRecord: Sendable, Equatable {
     /// Tokens share the limit on the number of cluster settings.
     static let countMax = 16
@@ -58,17 +58,40 @@ struct JoinTokenRecord: Sendable, Equatable {
             )
     }
 
-    /// The record after a use by the machine that knows `claim`; unchanged if it has used the token before.
-    func redeemed(by claim: String, at now: Int64) throws(APIError) -> JoinTokenRecord {
+    /// The record with a use held for the machine that knows `claim`; unchanged if it has one.
+    func reserved(for claim: String, at now: Int64) throws(APIError) -> JoinTokenRecord {
         guard now < expiresMs else { throw APIError(.forbidden, "the token has expired") }
-        let hash = String(JoinToken.hash(of: claim).prefix(32))
-        if claims.contains(hash) { return self }
+        let (used, held) = Self.entries(for: claim)
+        if claims.contains(used) || claims.contains(held) { return self }
         guard usesLeft > 0 else {
-            throw APIError(.forbidden, "the token is used up: other machines have joined with it")
+            throw APIError(
+                .forbidden,
+                "the token is used up: other machines have joined with it, or are joining"
+            )
         }
         var record = self
-        record.claims.append(hash)
+        record.claims.append(held)
         return record
+    }
+
+    /// The record after a use by that machine, which can no longer be released.
+    func redeemed(by claim: String, at now: Int64) throws(APIError) -> JoinTokenRecord {
+        let (used, held) = Self.entries(for: claim)
+        var record = try reserved(for: claim, at: now)
+        record.claims = record.claims.map { $0 == held ? used : $0 }
+        return record
+    }
+
+    /// The record without that machine's reservation.
+    func released(by claim: String) -> JoinTokenRecord {
+        var record = self
+        record.claims.removeAll { $0 == Self.entries(for: claim).held }
+        return record
+    }
+
+    private static func entries(for claim: String) -> (used: String, held: String) {
+        let hash = String(JoinToken.hash(of: claim).prefix(32))
+        return (hash, hash + "?")
     }
 }
 

@@ -165,7 +165,10 @@ extension HostReport {
             )
         }
         let finding = "\(file) expires in \(Format.duration(milliseconds: remaining))"
-        let notice = min(Self.renewalMillisecondsMax, (end - start) / 5)
+        // Martlet's CAs backdate a certificate by an hour, which is no part of its lifetime.
+        let (span, backdating) = (end - start, 3_600_000.0)
+        let lifetime = span > backdating ? span - backdating : span
+        let notice = min(Self.renewalMillisecondsMax, lifetime / 5)
         guard remaining < notice else {
             return HostVerdict(verdict: .ok(finding), strain: -remaining)
         }
