@@ -458,7 +458,7 @@ paths:
       tags: [keys]
       parameters: [{name: delimiter, in: query, description: "Keys that have this text after the prefix are rolled up into `prefixes`, which count towards `limit`.", schema: {type: string}}]
       responses:
-        "200": {description: "A page of keys; `total` counts the keys from the first of this page on."}
+        "200": {description: "A page of keys; `total` counts the keys from the first of this page on. With a delimiter, a caller that may read only longer prefixes gets just those."}
   /keyspaces/{name}/key:
     get:
       operationId: getKey

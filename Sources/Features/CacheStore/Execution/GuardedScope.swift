@@ -68,7 +68,13 @@ final class GuardedScope {
         } else if operation.command == .dbsize {
             reply.integer(try scope.countKeys(in: database))
         } else {
-            reply.bulk(try scope.randomKey(in: database).flatMap { isVisible($0) ? $0 : nil })
+            var key = try scope.randomKey(in: database)
+            if let hidden = key, !isVisible(hidden) {
+                // The hidden key is random, and so is its slot.
+                let keys = try scope.keys(matching: "*", in: database).filter(isVisible)
+                key = keys.isEmpty ? nil : keys[HashSlot.of(hidden) % keys.count]
+            }
+            reply.bulk(key)
         }
     }
 

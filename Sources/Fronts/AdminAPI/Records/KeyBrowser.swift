@@ -64,6 +64,9 @@ struct KeyBrowser: Sendable {
 
     let client: any KeyspaceAPI
 
+    /// The prefixes that the caller may read, if it may not read the whole keyspace.
+    var grantedPrefixes: [ByteSlice] = []
+
     /// Revision 0 is the current one.
     func read(_ key: ByteSlice, at revision: Int64) async throws(ClientError) -> KeyValue? {
         try await client.call(RangeRequest(key: key, revision: revision)).kvs.first
@@ -76,6 +79,12 @@ struct KeyBrowser: Sendable {
         from cursor: ByteSlice?,
         limit: Int
     ) async throws -> List {
+        // Above its own prefixes, a caller that browses by folders gets those as the folders.
+        let own = Set(grantedPrefixes.filter { $0.array.starts(with: prefix.array) }).sorted()
+        let isGranted = grantedPrefixes.contains { prefix.array.starts(with: $0.array) }
+        if !delimiter.isEmpty, !own.isEmpty, !isGranted {
+            return List(prefixes: own.map { BytesField($0) }, total: 0, revision: 0)
+        }
         let scope = KeyScope(prefix, isPrefix: true)
         var request = RangeRequest(
             key: max(scope.start, cursor ?? .empty),

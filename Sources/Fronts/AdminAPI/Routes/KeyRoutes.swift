@@ -94,7 +94,12 @@ enum KeyRoutes {
         guard KeyspaceName.isUsable(name) else {
             throw APIError(.notFound, "your tenant has no keyspace '\(name)'")
         }
-        return try await KeyBrowser(client: caller.client.keyspace(name))
+        let permissions = caller.permissions
+        return try await KeyBrowser(
+            client: caller.client.keyspace(name),
+            grantedPrefixes: permissions.allows(.read, .keyspace(name))
+                ? [] : permissions.keyPrefixes(allowing: .read, in: name)
+        )
     }
 
     private static func changes(

@@ -9,6 +9,9 @@ internal import MartletNodeRuntime
 struct Listing {
     typealias Completion = (UnitOutcome) -> Void
 
+    /// `RANDOMKEY` scans in pages of this size, until it has this many keys to choose from.
+    private static let sampling = (pageSize: 1_000, candidates: 64)
+
     private var batch: Batch
     private let routing: Routing
     private let access: SessionAccess
@@ -107,14 +110,14 @@ struct Listing {
             if let error = replies.first(where: \.isErrorReply) {
                 return completion(.replies([error]))
             }
+            guard operation.command == .usage else {
+                let drawn = replies.map(\.decoded)
+                let keys = visible(drawn)
+                return keys.isEmpty && drawn.contains { $0.bytes != nil }
+                    ? sampleVisibleKeys(from: "0", found: [], completion)
+                    : answer(withOneOf: keys, completion)
+            }
             answer(completion) { reply in
-                guard operation.command == .usage else {
-                    let keys = visible(replies.map(\.decoded))
-                    return reply.bulk(
-                        keys.isEmpty
-                            ? nil : keys[Int(front.context.random.next() % UInt64(keys.count))]
-                    )
-                }
                 reply.array(2 * homes.count)
                 for (home, usage) in zip(homes, replies) {
                     reply.text(home?.keyspaceName ?? "")
@@ -131,6 +134,34 @@ struct Listing {
                 ? front.submit(batch, to: routing.owner, completion: receive)
                 : front.submitToPartition(batch, completion: receive)
         }
+    }
+
+    /// Answers `RANDOMKEY` when the homes have drawn only keys that the caller may not see.
+    private func sampleVisibleKeys(
+        from cursor: ByteSlice,
+        found: [ByteSlice],
+        _ completion: @escaping Completion
+    ) {
+        var page = self
+        let arguments: [ByteSlice] = [cursor, "COUNT", ByteSlice(String(Self.sampling.pageSize))]
+        page.batch.operations = [
+            Operation(.scan, database: operation.database, arguments: arguments)
+        ]
+        page.run { outcome in
+            guard case .replies(let replies) = outcome, !replies[0].isErrorReply else {
+                return completion(outcome)
+            }
+            let parts = replies[0].decoded.elements
+            let keys = found + (parts.last?.elements.compactMap(\.bytes) ?? [])
+            guard let next = parts.first?.bytes, next != "0", keys.count < Self.sampling.candidates
+            else { return answer(withOneOf: keys, completion) }
+            sampleVisibleKeys(from: next, found: keys, completion)
+        }
+    }
+
+    private func answer(withOneOf keys: [ByteSlice], _ completion: @escaping Completion) {
+        let key = keys.isEmpty ? nil : keys[Int(front.context.random.next() % UInt64(keys.count))]
+        answer(completion) { $0.bulk(key) }
     }
 
     private func list(

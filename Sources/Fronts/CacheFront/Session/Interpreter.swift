@@ -427,7 +427,7 @@ final class Interpreter {
         let backing = home.backedRule
         if let backing {
             guard needs == .read, !command.isOnCollection, routing.isCoherent(at: now),
-                access.mayRead(keyspaceOf: backing)
+                access.allows(.read, on: request[1], backedBy: backing)
             else { return false }
         }
         let store = front.view

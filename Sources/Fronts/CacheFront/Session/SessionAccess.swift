@@ -23,6 +23,9 @@ final class SessionAccess {
 
     /// The tenant's ACLs that can concern a key, for any caller.
     private var acls: [ACLBinding] = []
+
+    /// What the ACLs for `KEYSPACE:PREFIX` allow, for each backing keyspace that was asked about.
+    private var keyPrefixes: [String: (readable: [ByteSlice], writable: [ByteSlice])] = [:]
     private var lastReach:
         (rules: TenantRules, prefix: DurablePrefix?, isOverQuota: Bool, reach: Reach)?
 
@@ -91,7 +94,7 @@ final class SessionAccess {
                 image.tenancy[identity.tenant]?.acls.filter {
                     $0.type == .cacheKey || $0.type == .keyspace
                 } ?? []
-            (self.permissions, lastReach) = (permissions, nil)
+            (self.permissions, lastReach, keyPrefixes) = (permissions, nil, [:])
             isUnrestricted =
                 permissions.isUnrestricted
                 || acls.isEmpty && permissions.allows(.alter, .cacheKey(ACLBinding.wildcard))
@@ -236,8 +239,9 @@ final class SessionAccess {
     ) -> CommandError? {
         if let denial = denial(of: command, access, on: key) { return denial }
         guard let rule else { return nil }
-        guard allows(access, .keyspace(rule.keyspace)) else {
-            return deny(command, "keyspace \(rule.keyspace)", "access the key's keyspace")
+        guard allows(access, on: key, backedBy: rule) else {
+            let resource = "keyspace \(rule.keyspace)"
+            return deny(command, resource, "access the key in \(resource)")
         }
         if command.isOnCollection { return .collectionOnBackedKey }
         let mayGrow =
@@ -251,7 +255,7 @@ final class SessionAccess {
     func permitted(on key: ByteSlice, under rule: PrefixRule?) -> Command.Access {
         guard !isUnrestricted else { return [.read, .write] }
         func ifAllowed(_ access: Command.Access) -> Command.Access {
-            let mayUseKeyspace = rule.map { allows(access, .keyspace($0.keyspace)) } ?? true
+            let mayUseKeyspace = rule.map { allows(access, on: key, backedBy: $0) } ?? true
             return mayUseKeyspace && allows(access, .cacheKey(key)) ? access : []
         }
         return ifAllowed(.read).union(ifAllowed(.write))
@@ -278,8 +282,12 @@ final class SessionAccess {
             return lastReach.reach
         }
         let named = isUnrestricted ? [] : acls.filter { $0.type == .cacheKey }
+        let granted: [ByteSlice] = Set(rules.all.filter(\.isBacked).map(\.keyspace)).flatMap {
+            let (readable, writable) = grantedPrefixes(in: $0)
+            return readable + writable
+        }
         let reach = Reach(
-            prefixes: rules.all.map { ByteSlice($0.prefix) }
+            prefixes: rules.all.map { ByteSlice($0.prefix) } + granted
                 + named.filter { $0.pattern == .prefixed }.map(\.name),
             keys: named.filter { $0.pattern == .literal }.map(\.name),
             spansSlots: prefix?.partitionCount ?? 1 == 1
@@ -307,7 +315,28 @@ final class SessionAccess {
         return permissions?.prefixes(allowing: needed, of: .cacheKey) ?? []
     }
 
-    func mayRead(keyspaceOf rule: PrefixRule) -> Bool { allows(.read, .keyspace(rule.keyspace)) }
+    /// Whether the ACLs allow this access to the key of the same name in the rule's keyspace.
+    func allows(_ access: Command.Access, on key: ByteSlice, backedBy rule: PrefixRule) -> Bool {
+        if allows(access, .keyspace(rule.keyspace)) { return true }
+        func isAllowed(_ one: Command.Access, under prefixes: [ByteSlice]) -> Bool {
+            !access.contains(one) || prefixes.contains(where: key.hasPrefix)
+                || allows(one, .keyspace(rule.keyspace))
+        }
+        let (readable, writable) = grantedPrefixes(in: rule.keyspace)
+        return isAllowed(.read, under: readable) && isAllowed(.write, under: writable)
+    }
+
+    private func grantedPrefixes(
+        in keyspace: String
+    ) -> (readable: [ByteSlice], writable: [ByteSlice]) {
+        if let known = keyPrefixes[keyspace] { return known }
+        let found = (
+            readable: permissions?.keyPrefixes(allowing: .read, in: keyspace) ?? [],
+            writable: permissions?.keyPrefixes(allowing: .write, in: keyspace) ?? []
+        )
+        keyPrefixes[keyspace] = found
+        return found
+    }
 
     /// Whether `SCAN` and `KEYS` show the key.
     func mayList(_ key: ByteSlice, in database: UInt8, under rules: TenantRules?) -> Bool {
@@ -315,8 +344,9 @@ final class SessionAccess {
         guard let rules, permissions?.allows(.describe, .cacheKey(key)) == true else {
             return false
         }
-        return rules.home(of: key, in: database).backedRule.map { mayRead(keyspaceOf: $0) }
-            ?? true
+        return rules.home(of: key, in: database).backedRule.map {
+            allows(.read, on: key, backedBy: $0)
+        } ?? true
     }
 
     /// Records a denial; `resource` must not name a key, which may be a secret such as a session ID.

@@ -37,7 +37,7 @@ extension AccessControl.Grant {
         return switch method {
         case .range, .rangeStream, .readHistory, .put, .deleteRange, .txn, .watch, .leaseGrant,
             .leaseRevoke, .leaseKeepAlive, .leaseTimeToLive, .lock, .unlock, .campaign, .proclaim,
-            .resign, .leader, .observe, .status, .alarm:
+            .resign, .leader, .observe, .status, .alarm, .revert:
             keys.rights
         default: rights
         }
@@ -100,7 +100,7 @@ enum KeyUse {
     case like(TxnRequest)
     case lease(Int64, isWrite: Bool)
 
-    /// Its keys were not examined, because the caller had these rights on all keys.
+    /// Its keys were not examined, so it needs these rights on all keys.
     case whole(KeyspaceRights)
 
     fileprivate func denial(
@@ -141,6 +141,16 @@ enum KeyUse {
             let request = try DeleteRangeRequest(decoding: message)
             self = one(RequestOp(request: .requestDeleteRange(request)))
         case .txn: self = .like(try TxnRequest(decoding: message, allowing: operationsMax))
+        case .revert:
+            let request = try RevertRequest(decoding: message)
+            let read = RangeRequest(key: request.key, rangeEnd: request.rangeEnd)
+            let write = DeleteRangeRequest(key: request.key, rangeEnd: request.rangeEnd)
+            let both = TxnRequest(success: [
+                RequestOp(request: .requestRange(read)),
+                RequestOp(request: .requestDeleteRange(write)),
+            ])
+            // A key's former lease may hold the keys of others by now.
+            self = request.changesLeasedKeys ? .whole([.read, .write]) : .like(both)
         case .leaseRevoke:
             self = .lease(try LeaseRevokeRequest(decoding: message).id, isWrite: true)
         case .leaseKeepAlive:

@@ -84,11 +84,19 @@ extension ListKeyspacesRequest: AdminOperation {
         in context: OperationContext
     ) throws -> Plan<[(record: KeyspaceRecord, name: String)]> {
         let (authority, image) = (context.authority, context.image)
+        func hasSomeKeys(in name: String) -> Bool {
+            guard let permissions = authority.permissions, !KeyspaceName.isSystem(name),
+                !permissions.denies(.describe, .keyspace(name))
+            else { return false }
+            return [ACLOperation.read, .write].contains {
+                !permissions.keyPrefixes(allowing: $0, in: name).isEmpty
+            }
+        }
         let visible = image.keyspaces.compactMap {
             record -> (record: KeyspaceRecord, name: String)? in
             guard !record.isDeleted,
                 let name = authority.visibleName(of: record.name, in: image.tenancy),
-                authority.allows(.describe, .keyspace(name))
+                authority.allows(.describe, .keyspace(name)) || hasSomeKeys(in: name)
             else { return nil }
             return (record, name)
         }
