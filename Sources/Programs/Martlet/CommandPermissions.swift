@@ -1,6 +1,8 @@
 import ArgumentParser
 import MartletCLISupport
+import MartletController
 import MartletHost
+import MartletModel
 
 /// What the ACLs must allow for a command, because etcd's and Kafka's protocols do not say it in a denial.
 struct CommandPermissions {
@@ -11,58 +13,27 @@ struct CommandPermissions {
         /// The arguments after the first `skipping`.
         case arguments(skipping: Int)
         case option(String, default: String? = nil)
+        case fixed(String)
 
         /// The keyspace of the connection.
         case keyspace
+
+        /// The keys that start with the first argument, in that keyspace.
+        case keys
+
+        /// The tenant itself, which has no name.
+        case cluster
     }
 
     /// An option of `martlet acl add`, and the names that it gets.
     typealias Resource = (option: String, source: Source)
+    private typealias Row = (commands: [String], operations: String, resources: [Resource])
 
-    /// Commands that are missing here need an admin, or more than their command line tells.
+    /// By command, or by group for its commands that have no entry.
+    ///
+    /// Commands that need more than their command line tells put that in their `Denial`.
     static let table: [String: CommandPermissions] = {
-        let keyspace: Resource = ("keyspace", .keyspace)
-        let flagSet: Resource = ("flag-set", .option("--set", default: "default"))
-        let topic: Resource = ("topic", .firstArgument)
-        let group: Resource = ("group", .firstArgument)
-        let subject: Resource = ("subject", .firstArgument)
-        let service: Resource = ("service", .firstArgument)
-        let cacheKey: Resource = ("cache-key", .firstArgument)
-        let rows: [(commands: [String], operations: String, resources: [Resource])] = [
-            (["kv get", "kv watch", "kv history", "kv deleted"], "read", [keyspace]),
-            (["kv put", "lease grant", "lease revoke"], "write", [keyspace]),
-            (["kv del", "kv txn", "kv revert"], "read,write", [keyspace]),
-            (["snapshot save"], "read,alter", [keyspace]),
-            (["keyspace create"], "create", [("keyspace", .firstArgument)]),
-            (["keyspace set"], "alter", [("keyspace", .firstArgument)]),
-            (["keyspace drop"], "delete", [("keyspace", .firstArgument)]),
-            (["produce"], "write", [topic]),
-            (["consume"], "read", [topic, ("group", .option("--group"))]),
-            (["topic create"], "create", [topic]),
-            (["topic describe"], "describe", [topic]),
-            (["topic set"], "alter,alter-configs", [topic]),
-            (["topic trim", "topic delete"], "delete", [("topic", .arguments(skipping: 0))]),
-            (["group describe", "queue describe"], "describe", [group]),
-            (["group reset", "queue reset"], "read", [group, ("topic", .option("--topic"))]),
-            (["group delete", "queue delete"], "delete", [group]),
-            (["queue consume"], "read", [group, ("topic", .arguments(skipping: 1))]),
-            (["schema get", "schema check", "schema describe"], "read", [subject]),
-            (["schema register"], "write", [subject]),
-            (["schema delete"], "delete", [subject]),
-            (["flag get", "flag evaluate", "flag history", "flag watch"], "read", [flagSet]),
-            (
-                ["flag apply", "flag enable", "flag disable", "flag rollback"], "read,write",
-                [flagSet]
-            ),
-            (["flag delete"], "read,delete", [flagSet]),
-            (["service describe", "service watch", "service policy get"], "read", [service]),
-            (["service register", "service run", "service heartbeat"], "write", [service]),
-            (["service drain", "service resume", "service deregister"], "write", [service]),
-            (["service policy set", "service policy delete"], "alter", [service]),
-            (["cache get"], "read", [cacheKey]),
-            (["cache set", "cache delete"], "write", [cacheKey]),
-        ]
-        let entries: [(String, CommandPermissions)] = rows.flatMap { row in
+        let entries: [(String, CommandPermissions)] = (dataRows + adminRows).flatMap { row in
             let permissions = CommandPermissions(
                 operations: row.operations,
                 resources: row.resources
@@ -72,43 +43,204 @@ struct CommandPermissions {
         return Dictionary(uniqueKeysWithValues: entries)
     }()
 
+    private static var dataRows: [Row] {
+        let keyspace: Resource = ("keyspace", .keyspace)
+        let keys: Resource = ("keyspace", .keys)
+        let flagSet: Resource = ("flag-set", .option("--set", default: "default"))
+        let topic: Resource = ("topic", .firstArgument)
+        let group: Resource = ("group", .firstArgument)
+        let subject: Resource = ("subject", .firstArgument)
+        let service: Resource = ("service", .firstArgument)
+        let cacheKey: Resource = ("cache-key", .firstArgument)
+        let cache: Resource = ("cache-key", .fixed("*"))
+        return [
+            (["kv get", "kv watch", "kv history", "kv deleted"], "read", [keys]),
+            (["kv put"], "write", [keys]),
+            (["kv del", "kv revert"], "read,write", [keys]),
+            (["lease list", "lease describe"], "read", [keyspace]),
+            (["lease grant"], "write", [keyspace]),
+            (["lease revoke"], "read,write", [keyspace]),
+            (["snapshot save"], "read,alter", [keyspace]),
+            (["alarm clear", "keyspace compact"], "alter", [keyspace]),
+            (["keyspace create"], "create", [("keyspace", .firstArgument)]),
+            (["keyspace set"], "alter", [("keyspace", .firstArgument)]),
+            (["keyspace drop"], "delete", [("keyspace", .firstArgument)]),
+            (
+                ["keyspace import", "keyspace abort-import"], "write,alter",
+                [("keyspace", .firstArgument)]
+            ),
+            (["produce"], "write", [topic]),
+            (["consume"], "read", [topic, ("group", .option("--group"))]),
+            (["topic create"], "create", [topic]),
+            (["topic describe"], "describe", [topic]),
+            (["topic set"], "alter,alter-configs", [topic]),
+            (["topic accept-loss"], "read,alter-configs", [topic]),
+            (["topic trim", "topic delete"], "delete", [("topic", .arguments(skipping: 0))]),
+            (["group describe", "queue describe"], "describe", [group]),
+            (["group reset", "queue reset"], "read", [group, ("topic", .option("--topic"))]),
+            (["group delete", "queue delete"], "delete", [group]),
+            (["queue consume"], "read", [group, ("topic", .arguments(skipping: 1))]),
+            (["queue settings"], "describe-configs", [group]),
+            (["schema get", "schema check", "schema describe"], "read", [subject]),
+            (["schema register"], "write", [subject]),
+            (["schema delete"], "delete", [subject]),
+            (["schema config", "schema mode"], "describe-configs", [subject]),
+            (["flag get", "flag evaluate", "flag history", "flag watch"], "read", [flagSet]),
+            (
+                ["flag apply", "flag enable", "flag disable", "flag rollback"], "read,write",
+                [flagSet]
+            ),
+            (["flag delete"], "read,delete", [flagSet]),
+            (["service describe", "service watch", "service policy get"], "read", [service]),
+            (["service register", "service run", "service heartbeat"], "write", [service]),
+            (["service drain", "service resume", "service deregister"], "write", [service]),
+            (["service set-weight", "service certificate"], "write", [service]),
+            (["service policy set", "service policy delete"], "alter", [service]),
+            (["cache get"], "read", [cacheKey]),
+            (["cache set", "cache delete"], "write", [cacheKey]),
+            (["cache keys", "cache status"], "describe", [cache]),
+            (["cache flush"], "write,alter", [cache]),
+        ]
+    }
+
+    /// Alter on the cluster makes an admin of the tenant, and in the default tenant a cluster admin.
+    private static var adminRows: [Row] {
+        let cluster: Resource = ("cluster", .cluster)
+        return [
+            (["audit"], "read", [("topic", .fixed(SystemTopic.audit))]),
+            (["tenant usage"], "read", [("topic", .fixed(SystemTopic.usage))]),
+            (["user list"], "describe", [cluster]),
+            (["cluster config list", "cluster config get"], "describe-configs", [cluster]),
+            (["cluster config"], "alter,alter-configs", [cluster]),
+            (["user", "acl", "quota", "tenant", "apply", "diff", "export"], "alter", [cluster]),
+            (["cache prefix", "schema import", "trash purge"], "alter", [cluster]),
+            (["cluster", "backup", "doctor", "top", "debug"], "alter", [cluster]),
+        ]
+    }
+
+    /// The commands and groups that no ACL of another tenant than the default one allows.
+    private static let clusterWide: Set = [
+        "cluster", "backup", "doctor", "debug", "tenant create", "tenant suspend", "tenant resume",
+        "tenant delete",
+    ]
+
     let operations: String
     let resources: [Resource]
 
     /// Says what the command in `words` needs, and how to grant it; nil if that is not known.
     static func explain(_ denial: Denial, _ error: CLIError, in words: [String]) -> CLIError? {
-        guard let line = ParsedCommandLine(words), let needed = table[line.path] else { return nil }
-        let named: [(option: String, name: String)] = needed.resources.flatMap { resource in
-            names(from: resource.source, in: line, denial).map { (resource.option, $0) }
+        guard let line = ParsedCommandLine(words) else { return nil }
+        if !denial.tenantOption.isEmpty, line.path != "cluster status",
+            line.pathAndGroups.contains(where: clusterWide.contains)
+        {
+            return CLIError(
+                failure: error.failure,
+                cause: "the command needs a cluster admin; \(error.cause)",
+                fix: "log in as an admin of the tenant 'default'"
+            )
         }
+        let needs: [Denial.Need] =
+            denial.needs.isEmpty ? needs(of: line, denial, failure: error.failure) : denial.needs
         // No ACL lets a client change the cluster's own topics and keyspaces.
-        guard !named.isEmpty, !named.contains(where: { $0.name.hasPrefix("__") }) else {
-            return nil
+        let isImpossible = needs.contains { need in
+            let readable = need.operations == "read" ? [SystemTopic.audit, SystemTopic.usage] : []
+            return need.resources.isEmpty
+                || need.resources.compactMap(\.name).contains {
+                    $0.hasPrefix("__") && !readable.contains($0)
+                }
         }
-        let subjects: [String] = named.map { "\($0.option.replacing("-", with: " ")) '\($0.name)'" }
-        let options: [String] = named.map { Hints.option("--\($0.option)", $0.name) }
-        let user: String = denial.tenantOption + Hints.option("--allow", denial.user ?? "USER")
-        let rule: String = user + Hints.option("--operation", needed.operations) + options.joined()
-        let grant: String = "martlet acl add" + rule
+        guard !needs.isEmpty, !isImpossible else { return nil }
+        let subjects: String = needs.map(\.subject).joined(separator: ", and ")
+        let grants: String = needs.map { $0.command(for: denial) }.joined(separator: " && ")
         return CLIError(
             failure: error.failure,
-            cause: "the command needs \(needed.operations.replacing(",", with: " and ")) on "
-                + "\(subjects.joined(separator: " and ")); \(error.cause)",
-            fix: "an admin can grant it: \(grant); a deny rule wins: \(denial.listCommand)"
+            cause: "the command needs \(subjects); \(error.cause)",
+            fix: "an admin can grant it: \(grants); a deny rule wins: \(denial.listCommand)"
         )
+    }
+
+    /// The table's entry, unless the command line or the node's message calls for another.
+    private static func needs(
+        of line: ParsedCommandLine,
+        _ denial: Denial,
+        failure: String
+    ) -> [Denial.Need] {
+        guard let row = line.pathAndGroups.lazy.compactMap({ table[$0] }).first else { return [] }
+        let first: String? = line.arguments.first
+        let key = [(key: ByteArgument(argument: first ?? "").slice, end: ByteSlice.empty)]
+        let admin = Denial.Need("alter", on: [("cluster", nil)])
+        if let backing = failure.firstMatch(of: /access the key in keyspace ([a-z0-9-]+)/)?.1 {
+            guard line.path == "cache flush" else {
+                return [.init(row.operations, onKeys: key, in: String(backing))]
+            }
+            return [.init("write", on: [("keyspace", String(backing))])]
+        }
+        if case .keys? = row.resources.first?.source {
+            return [.init(row.operations, onKeys: key, in: denial.keyspace)]
+        }
+        switch line.path {
+        case "cluster status": return [admin, .init("describe", on: [("keyspace", "default")])]
+        case "keyspace compact" where first != nil:
+            return [.init(row.operations, on: [("keyspace", first)])]
+        // The denial does not reveal which subjects have the ID.
+        case "schema get" where first == nil: return [.init("read", on: [("subject", "SUBJECT")])]
+        case "schema config", "schema mode":
+            if first == nil || line.options["--set"] == ["import"] { return [admin] }
+            let changes = ["--compatibility", "--normalize", "--no-normalize", "--reset", "--set"]
+            if changes.contains(where: { line.options[$0] != nil }) {
+                return [.init("alter-configs", on: [("subject", first)])]
+            }
+        case "queue settings" where line.arguments.count > 1:
+            let topics = line.arguments.compactMap {
+                $0.wholeMatch(of: /errors\.deadletterqueue\.topic\.name=(.+)/)?.1
+            }
+            return [.init("alter-configs", on: [("group", first)])]
+                + topics.map { Denial.Need("write", on: [("topic", String($0))]) }
+        default: break
+        }
+        let named: [(option: String, name: String?)] = row.resources.flatMap { resource in
+            names(from: resource.source, in: line, denial).map { (resource.option, $0) }
+        }
+        return [.init(row.operations, on: named)]
     }
 
     private static func names(
         from source: Source,
         in line: ParsedCommandLine,
         _ denial: Denial
-    ) -> [String] {
+    ) -> [String?] {
         switch source {
         case .firstArgument: Array(line.arguments.prefix(1))
         case .arguments(let skipping): Array(line.arguments.dropFirst(skipping))
         case .option(let name, let fallback): line.options[name] ?? fallback.map { [$0] } ?? []
-        case .keyspace: [denial.keyspace ?? "default"]
+        case .fixed(let name): [name]
+        case .keyspace, .keys: [denial.keyspace ?? "default"]
+        case .cluster: [nil]
         }
+    }
+}
+
+extension Denial.Need {
+    fileprivate var subject: String {
+        let names: [String] = resources.map { option, name in
+            let type = isForKeys ? "the keys that start with" : option.replacing("-", with: " ")
+            return name.map { "\(type) '\($0)'" } ?? "the \(type)"
+        }
+        let makesAdmin =
+            operations.split(separator: ",").contains("alter")
+            && resources.first?.option == "cluster"
+        return "\(operations.replacing(",", with: " and ")) on \(names.joined(separator: " and "))"
+            + (makesAdmin ? ", which makes an admin" : "")
+    }
+
+    fileprivate func command(for denial: Denial) -> String {
+        let user: String = denial.tenantOption + Hints.option("--allow", denial.user ?? "USER")
+        let start: String = "martlet acl add" + user + Hints.option("--operation", operations)
+        let options: [String] = resources.map { option, name in
+            name.map { Hints.verbatimOption("--\(option)", $0) } ?? " --\(option)"
+        }
+        // The names follow the connection's options, so that nothing in a key ends the command early.
+        return Hints.completed(start) + options.joined() + (isForKeys ? " --prefix" : "")
     }
 }
 
@@ -118,7 +250,7 @@ private struct ParsedCommandLine {
     let path: String
     private(set) var arguments: [String] = []
 
-    /// The values of each option, by each of its names.
+    /// The values of each option, by each of its names; a flag has none.
     private(set) var options: [String: [String]] = [:]
 
     init?(_ words: [String]) {
@@ -142,8 +274,16 @@ private struct ParsedCommandLine {
                 }
             } else if !word.hasPrefix("-") {
                 arguments.append(word)
+            } else {
+                options[word] = []
             }
         }
         arguments += rest
+    }
+
+    /// The path, and then the groups that contain the command, innermost first.
+    var pathAndGroups: [String] {
+        let words = path.split(separator: " ")
+        return words.indices.reversed().map { words[...$0].joined(separator: " ") }
     }
 }

@@ -67,7 +67,7 @@ struct HintCompleter: Sendable {
         return (own.joined(separator: " ").count, options)
     }
 
-    /// The caller's connection as options of `mirror`, which has no default cluster.
+    /// The caller's connection as options of `mirror`, whose flags have other names.
     private var asMirrorTarget: String {
         let given = carried.filter { Self.connection.contains($0.name) }
         let arguments = given.flatMap { [$0.name, $0.value] }

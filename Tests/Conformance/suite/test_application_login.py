@@ -1,6 +1,7 @@
 """`martlet user create --prefix`: the printed settings work as pasted, and only inside the prefix."""
 
 import json
+import shlex
 import signal
 from contextlib import closing
 from types import SimpleNamespace
@@ -12,6 +13,7 @@ import redis
 from confluent_kafka import Consumer, KafkaException, Producer
 
 from harness import create_topic, produce, wait_until
+from harness.admin import AdminAPI, with_admin_api
 from harness.cache import VALKEY_CLI, add_listeners
 from harness.etcd import etcd_program
 from harness.system import run
@@ -25,7 +27,7 @@ AWKWARD = """a'b"c\\d $e@f/é"""
 def site(make_module_cluster):
     cluster = make_module_cluster(1, secured=True, start=False)
     add_listeners(cluster.nodes[0])
-    site = Tenants(cluster)
+    site = with_admin_api(cluster)
     site.acme = site.create_tenant("acme")
     return site
 
@@ -113,6 +115,90 @@ def test_redis(app, site):
                 client.execute_command(*words)
 
 
+def test_schema_registry(app, site):
+    config = dict(line.split("=", 1) for line in app.sections["Schema registry"].splitlines())
+    assert config["schema.registry.url"].endswith(f":{site.cluster.nodes[0].ports['http-tls']}")
+
+
+@pytest.fixture
+def own(site, name):
+    """An application with the prefix `shop-`, in a new tenant whose admin is its `admin`."""
+    admin = site.create_tenant(name)
+    password = json.loads(create(admin, "shop", "-o", "json").stdout)["password"]
+    account = Account(site.cluster, f"{name}/shop", password)
+    account.admin = admin
+    return account
+
+
+def cache_of(account):
+    client = redis.Redis(
+        account.cluster.host,
+        account.port("resp"),
+        username=account.login,
+        password=account.password,
+        ssl=True,
+        ssl_ca_certs=account.ca.cert,
+    )
+    wait_until(lambda: client.set("shop-a", 1), "the cache", ignore=redis.RedisError)
+    return client
+
+
+def test_it_reverts_only_its_own_keys(own):
+    own.cli("kv", "put", "shop-a", "1")
+    own.admin.cli("kv", "put", "other", "1")
+    undo = own.cli("kv", "del", "--prefix", "shop-a", "--yes").stderr.split("martlet ")[-1]
+    run(own.cluster.binary, *shlex.split(undo), "--yes", env=own.env)
+    assert own.cli("kv", "get", "shop-a").stdout.strip() == "1"
+    own.admin.cli("acl", "add", "--allow", "shop", "--operation", "read", "--keyspace", "default")
+    for keys in (["other"], ["--prefix", "shop"]):
+        denied = own.cli("kv", "revert", *keys, "--to", "1", "--yes", check=False)
+        assert denied.returncode == 77 and f"default:{keys[-1]} --prefix" in denied.stderr
+    lease = own.etcdctl("lease", "grant", "600").stdout.split()[1]
+    own.etcdctl("put", "shop-l", "1", "--lease", lease)
+    denied = own.cli("kv", "revert", "shop-l", "--to", "1", "--yes", "--accept", "leased-keys", check=False)
+    assert denied.returncode == 77 and "live lease" in denied.stderr
+
+
+def test_it_finds_its_keyspace_and_its_keys(own):
+    own.admin.cli("keyspace", "create", "theirs")
+    own.admin.cli("kv", "put", "other/a", "1")
+    assert [each["name"] for each in json.loads(own.cli("keyspace", "list", "-o", "json").stdout)] == [
+        "default"
+    ]
+    top = AdminAPI.of(own).get("keyspaces/default/keys?delimiter=/")
+    assert ([each["data"] for each in top["prefixes"]], top["items"]) == (["shop-"], [])
+
+
+def test_backed_keys_need_their_prefix_in_the_keyspace(own):
+    for prefix in ("shop-wt-", "wt-"):
+        own.admin.cli("cache", "prefix", "set", prefix, "--mode", "write-through", "--keyspace", "default")
+    own.admin.cli("acl", "add", "--allow", "shop", "--operation", "all", "--cache-key", "*")
+    own.admin.cli(
+        "acl", "add", "--allow", "shop", "--operation", "read", "--keyspace", "default:wt-r", "--prefix"
+    )
+    for key in ("wt-secret", "wt-r"):
+        own.admin.cli("kv", "put", key, "1")
+    with cache_of(own) as client:
+        wait_until(lambda: client.set("shop-wt-a", 1), "the prefix", ignore=redis.RedisError)
+        assert own.cli("kv", "get", "shop-wt-a").stdout.strip() == "1"
+        assert sorted(client.keys("*wt-*")) == sorted(client.scan_iter("*wt-*")) == [b"shop-wt-a", b"wt-r"]
+        script = "return redis.call(unpack(ARGV))"
+        assert client.eval(script, 1, "shop-wt-a", "GET", "wt-r") == b"1"
+        for words in (("GET", "wt-secret"), ("SET", "wt-r", 2)):
+            for start in ((), ("EVAL", script, 1, "shop-wt-a")):
+                with pytest.raises(redis.ResponseError, match="No permissions"):
+                    client.execute_command(*start, *words)
+    assert "--keyspace default:wt-secret --prefix" in own.cli("cache", "get", "wt-secret", check=False).stderr
+
+
+def test_randomkey_finds_its_few_keys_among_many(own):
+    with cache_of(own) as client, cache_of(own.admin) as admin:
+        admin.mset({f"other{number}": 1 for number in range(3000)})
+        assert client.randomkey() == client.eval("return redis.call('RANDOMKEY')", 0) == b"shop-a"
+        client.delete("shop-a")
+        assert client.randomkey() is None
+
+
 def test_a_second_run_adds_access_and_keeps_the_password(site):
     first = json.loads(create(site.acme, "again", "-o", "json").stdout)
     assert (first["user"], first["created"]) == ("acme/again", True)
@@ -158,9 +244,14 @@ def test_a_lagging_replica_protects_the_keys_of_a_lease(make_cluster):
         ]
         follower.process.send_signal(signal.SIGCONT)
         assert [call.code() for call in calls] == [grpc.StatusCode.PERMISSION_DENIED] * 2
+    follower.kill()
+    assert f"did not answer: {follower.name};" in create(site.root, "late").stderr
 
 
-@pytest.mark.parametrize("words", [["*", "--prefix", "a"], ["a", "--prefix", ""], ["a", "--prefix", "a*"]])
+@pytest.mark.parametrize(
+    "words",
+    [["*", "--prefix", "a"], ["a", "--prefix", ""], *(["a", "--prefix", bad] for bad in ("a*", "_", "__m"))],
+)
 def test_names_that_would_grant_too_much_or_nothing_are_rejected(site, words):
     assert site.root.cli("user", "create", *words, check=False).returncode == 64
 

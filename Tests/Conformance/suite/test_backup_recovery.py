@@ -92,6 +92,8 @@ def test_a_failed_replace_resumes_and_keeps_what_was_written_to_finished_items(s
     for path, data in objects.items():
         path.write_bytes(data)
     assert "topic late" in backup(site, "verify", saved)["resources"]
+    assert "verify" in [job["kind"] for job in backup(site, "jobs")]
+    assert "needs the backup's ID" in run(*command(site, "delete", "latest"), check=False).stderr
     assert "may not have replaced" in failure(site, "restore", saved, "--skip-existing")
     assert "a restore of it is unfinished" in failure(site, "delete", saved)
     write(site, ["early"], "new")

@@ -11,10 +11,11 @@ import pytest
 import yaml
 
 from harness import MARTLET, ROOT, Process, run, wait_until
+from harness.admin import with_admin_api
+from harness.cache import add_listeners
 from harness.kube import CHART, SET_IMAGE, program
 from harness.network import Network
 from harness.prometheus import Prometheus
-from harness.tenants import Tenants
 from test_cli_errors import COMMANDS, EXTRA, FILES, options, required
 
 
@@ -104,6 +105,7 @@ def test_every_command_looks_for_the_local_node(network, tmp_path):
 
     clients = [name for name in COMMANDS if {"--endpoints", "--context", "--timeout"} <= set(options(name))]
     assert len(clients) > 100
+    assert exit_code("mirror status") == 69
     with ThreadPoolExecutor(4) as pool:
         assert [name for name, found in zip(clients, pool.map(differs, clients), strict=True) if found] == []
 
@@ -111,7 +113,8 @@ def test_every_command_looks_for_the_local_node(network, tmp_path):
 @pytest.fixture(scope="module")
 def site(make_module_cluster):
     cluster = make_module_cluster(1, secured=True, start=False)
-    return Tenants(cluster)
+    add_listeners(cluster.nodes[0])
+    return with_admin_api(cluster)
 
 
 @pytest.mark.parametrize(
@@ -126,18 +129,72 @@ def site(make_module_cluster):
         "topic describe orders",
         "topic set orders retention.ms=-1",
         "keyspace create other",
+        "query 'SELECT * FROM orders'",
+        "acl list",
     ],
 )
 def test_a_denial_prints_the_grant_that_lifts_it(site, name, command):
     admin = site.create_tenant(name)
     admin.cli("topic", "create", "orders")
     user = site.create_user(f"{name}/bob")
-    denied = user.cli(*command.split(), check=False)
-    assert denied.returncode == 77 and "the command needs" in denied.stderr, denied.stderr
-    grant = re.search("martlet (acl add [^;]*)", denied.stderr)[1]
-    run(MARTLET, *shlex.split(grant), "--user", admin.login, env=admin.env)
+    follow_hint(user.cli(*shlex.split(command), check=False), admin)
     site.sync()
-    user.cli(*command.split())
+    user.cli(*shlex.split(command))
+
+
+def follow_hint(denied, admin):
+    """Run the grants that a denied command printed."""
+    assert denied.returncode == 77 and "the command needs" in denied.stderr, denied.stderr
+    grants = re.search("can grant it: (.*); a deny rule", denied.stderr)[1].split(" && ")
+    for grant in grants:
+        run(MARTLET, *shlex.split(grant)[1:], "--user", admin.login, env=admin.env)
+
+
+@pytest.mark.parametrize(
+    ("words", "text"),
+    [
+        (["kv", "get", "it's a@$key"], ""),
+        (["kv", "del", "--prefix", "it", "--yes"], ""),
+        (["kv", "txn"], 'value("a") = "1"\n\nput b 1\n\nget c1 c5\n\n'),
+        (["query", "SELECT * FROM keys WHERE key = 'a'"], ""),
+    ],
+)
+def test_the_grant_for_keys_covers_no_others(site, name, words, text):
+    admin = site.create_tenant(name)
+    user = site.create_user(f"{name}/bob")
+    follow_hint(user.cli(*words, input=text, check=False), admin)
+    site.sync()
+    user.cli(*words, input=text)
+    assert user.cli("kv", "get", "secret", check=False).returncode == 77
+
+
+@pytest.mark.long
+def test_every_denied_command_prints_a_grant_that_lifts_it(site, tmp_path):
+    site.root.cli("topic", "create", "a")
+    site.root.cli("topic", "create", "gone")
+    site.root.cli("topic", "delete", "gone", "--yes")
+    clients = [name for name in COMMANDS if {"--endpoints", "--context", "--timeout"} <= set(options(name))]
+    endless = ("bench", "join", "service run")
+    lines = [
+        [*name.split(), *required(name), *EXTRA.get(name, "").split()]
+        for name in clients
+        if not name.startswith(endless)
+    ]
+    nobody = site.create_user("nobody-at-all")
+    for words in lines:
+        done = nobody.cli(*words, input="", check=False, cwd=tmp_path)
+        assert done.returncode != 77 or "martlet acl add" in done.stderr, (words, done.stderr)
+    for number, line in enumerate([
+        "lease list", "keyspace compact --yes", "alarm clear", "queue settings a", "schema config a",
+        "queue settings a errors.deadletterqueue.topic.name=a", "schema config a --compatibility none",
+        "cache keys", "cache flush --yes", "audit list", "user list", "cluster status", "cluster config list",
+        "backup jobs", "trash restore gone --yes",
+    ]):  # fmt: skip
+        user = site.create_user(f"user{number}")
+        site.root.cli("acl", "add", "--allow", user.login, "--operation", "describe", "--topic", "gone")
+        follow_hint(user.cli(*line.split(), check=False), site.root)
+        site.sync()
+        assert user.cli(*line.split(), check=False).returncode != 77, line
 
 
 def test_prometheus_scrapes_with_a_password(site):

@@ -24,17 +24,20 @@ struct CommandLineTests {
             let words = name.split(separator: " ").map(String.init)
             let command = try CommandPath.check(words, under: Martlet.self).command
             #expect(command.configuration.commandName == words.last)
-            #expect(command.configuration.subcommands.isEmpty)
         }
     }
 
     @Test(arguments: [
         ("produce -k key orders first", "--operation write --topic orders"),
         ("consume --group=billing orders", "--operation read --topic orders --group billing"),
-        ("kv put --user acme/bob key value", "--operation write --keyspace jobs"),
+        ("kv put --user acme/bob key value", "--operation write --keyspace jobs:key --prefix"),
+        ("kv deleted", "--operation read --keyspace jobs"),
+        ("kv get a$b\u{7}c", #"--operation read --keyspace jobs:a\$b --prefix"#),
+        ("acl list", "--operation alter --cluster"),
+        ("schema config a --reset", "--operation alter-configs --subject a"),
         ("flag get -s shop", "--operation read --flag-set shop"),
         ("queue consume workers a b", "--operation read --group workers --topic a --topic b"),
-        ("produce __audit first", nil), ("cluster status", nil),
+        ("produce __audit first", nil), ("topic list", nil),
     ])
     func aDenialNamesItsGrant(line: String, rule: String?) {
         let explained: CLIError? = CommandPermissions.explain(

@@ -1,4 +1,5 @@
 import MartletClientCore
+package import MartletModel
 import NIOSSL
 
 /// A request that the ACLs did not allow; the program adds what the command needs.
@@ -12,6 +13,9 @@ package struct Denial: Sendable {
     /// The keyspace that the connection selected.
     package let keyspace: String?
 
+    /// What the command found out that it needs, if its command line does not tell.
+    package var needs: [Need] = []
+
     package init(login: String?, keyspace: String? = nil) {
         let parts: [String] = login?.split(separator: "/", maxSplits: 1).map(String.init) ?? []
         user = parts.last
@@ -23,9 +27,63 @@ package struct Denial: Sendable {
     package var listCommand: String { "martlet acl list" + tenantOption }
 }
 
+extension Denial {
+    /// One `martlet acl add`.
+    package struct Need: Sendable {
+        /// Separated by commas.
+        package let operations: String
+
+        /// Each with its option; the cluster has no name.
+        package let resources: [(option: String, name: String?)]
+
+        /// Whether the names are `KEYSPACE:PREFIX`.
+        package private(set) var isForKeys = false
+
+        package init(_ operations: String, on resources: [(option: String, name: String?)]) {
+            (self.operations, self.resources) = (operations, resources)
+        }
+
+        /// The narrowest rule for ranges of keys, whose ends are as in etcd's requests.
+        package init(
+            _ operations: String,
+            onKeys ranges: [(key: ByteSlice, end: ByteSlice)],
+            in keyspace: String?
+        ) {
+            let keyspace = keyspace ?? "default"
+            let prefixes = Set(ranges.map { Self.prefix(covering: $0.key.array, $0.end.array) })
+            self.operations = operations
+            isForKeys = !prefixes.contains("")
+            let names = isForKeys ? prefixes.sorted().map { "\(keyspace):\($0)" } : [keyspace]
+            resources = names.map { ("keyspace", $0) }
+        }
+
+        /// It ends before the first character that cannot be printed in a command.
+        private static func prefix(covering key: [UInt8], _ end: [UInt8]) -> String {
+            var count = end.isEmpty ? key.count : zip(key, end).prefix { $0 == $1 }.count
+            if end.count == count + 1, key.count > count, Int(key[count]) + 1 == Int(end[count]) {
+                count += 1
+            }
+            let scalars = String(decoding: key.prefix(count), as: UTF8.self).unicodeScalars.prefix {
+                $0 != "\u{fffd}" && ![.control, .format].contains($0.properties.generalCategory)
+            }
+            return String(String.UnicodeScalarView(scalars))
+        }
+    }
+}
+
+extension CommandFailure {
+    /// Adds what the command needs, if this is a denial.
+    package func needing(_ needs: [Denial.Need]) -> CommandFailure {
+        var failure = self
+        failure.denial?.needs = needs
+        return failure
+    }
+}
+
 extension Connection {
     /// The failure of a request that the ACLs did not allow.
-    func denied(_ message: String, cause: String, keyspace: String? = nil) -> CommandFailure {
+    package func denied(_ message: String, cause: String, keyspace: String? = nil) -> CommandFailure
+    {
         let denial = Denial(login: access.token == nil ? loginName : nil, keyspace: keyspace)
         var failure = CommandFailure(
             .denied,

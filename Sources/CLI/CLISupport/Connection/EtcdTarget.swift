@@ -109,7 +109,7 @@ package struct EtcdTarget {
             "\(compaction) and 'martlet alarm clear'; a tenant also has a storage quota: martlet quota list"
         case .permissionsChanged:
             "run the command again, which shows the reason if it is now denied"
-        case .leaseNotFound: "list the leases: martlet lease list"
+        case .leaseNotFound: "it may have expired: check its ID and --keyspace, or grant a new one"
         case .messageTooLarge, .requestTooLarge:
             "send less, or raise --max-request-bytes on every node"
         case _ where Self.permanentCodes.contains(status.code):

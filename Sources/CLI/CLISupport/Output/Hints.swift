@@ -22,6 +22,11 @@ package enum Hints {
         guard let value, !["/dev/", "/proc/"].contains(where: value.hasPrefix), value != "-",
             value == (name.hasSuffix("-user") ? Redaction.user(value) : Redaction.location(value))
         else { return "" }
+        return verbatimOption(name, value)
+    }
+
+    /// The same for a value that is neither a file nor a location.
+    package static func verbatimOption(_ name: String, _ value: String) -> String {
         let escaped = value.map {
             $0.isLetter || $0.isNumber || "_-+.,:/@%=".contains($0) ? "\($0)" : "\\\($0)"
         }

@@ -24,6 +24,11 @@ struct ApplicationLogin {
         guard !prefixes.contains(where: { $0.isEmpty || $0.contains("*") }) else {
             throw ValidationError("Invalid --prefix: expected the start of a name, without '*'.")
         }
+        guard !prefixes.contains(where: { $0 == "_" || $0.utf8.starts(with: "__".utf8) }) else {
+            throw ValidationError(
+                "Invalid --prefix: it covers the cluster's own names, which start with '__'."
+            )
+        }
         guard self.name.local != "*" else { throw ValidationError("In ACLs, '*' is every user.") }
         do throws(ManifestError) {
             try UserResource(name: self.name.local, password: suppliedPassword).validate()

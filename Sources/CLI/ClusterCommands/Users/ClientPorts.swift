@@ -11,14 +11,15 @@ struct ClientPorts {
     }
 
     /// Nil if no node has such a listener.
-    let etcd, kafka, redis: Port?
+    let etcd, kafka, redis, http: Port?
 
     /// The absolute path of the CA file that the command trusts; nil for the system's CAs.
     let authority: String?
 
     /// Asks every member for its listeners, and leaves out those that do not answer.
     init(_ client: EtcdClient, _ connection: Connection) async throws {
-        let urls = try await client.memberList().members.flatMap(\.clientURLs)
+        let listed = try await client.memberList().members
+        let urls = listed.flatMap(\.clientURLs)
         let members = urls.compactMap { Address(Address.authority($0[...])) }.filter {
             !$0.isWildcard
         }
@@ -45,10 +46,21 @@ struct ClientPorts {
             }
             return (endpoint.host, node)
         }.sorted { $0.node.name < $1.node.name }
+        let silent = listed.map(\.name).filter { !$0.isEmpty && !seen.contains($0) }.sorted()
+        if !silent.isEmpty {
+            Output.note(
+                "the settings leave out the nodes that did not answer: "
+                    + "\(silent.joined(separator: ", ")); run the command again when they do"
+            )
+        }
         let tls = connection.settings.tls
         etcd = Self.port("etcd", on: nodes, prefersTLS: tls.isEnabled)
         kafka = Self.port("kafka", on: nodes, prefersTLS: tls.isEnabled)
         redis = Self.port("resp", on: nodes, prefersTLS: tls.isEnabled)
+        // Beside TLS, a plaintext HTTP port takes passwords only from its own machine.
+        http = Self.port("http", on: nodes, prefersTLS: tls.isEnabled).flatMap {
+            $0.isTLS || !tls.isEnabled ? $0 : nil
+        }
         let isDirectory = try tls.cacert.map { try TextFile.isReachable($0 + "/.") } == true
         if isDirectory {
             Output.note("--cacert is a directory, so the settings rely on the system's CAs")

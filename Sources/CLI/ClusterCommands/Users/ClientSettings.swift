@@ -29,6 +29,20 @@ struct ClientSettings {
             add("kafka_java", "Kafka, Java client", java) { "\($0)=\(PropertiesFile.escaped($1))" }
             add("kafka_librdkafka", "Kafka, librdkafka", librdkafka) { "\($0)=\($1)" }
         }
+        if let port = ports.http {
+            let urls = port.addresses.map { "\(port.isTLS ? "https" : "http")://\($0)" }
+            let authority = port.isTLS ? ports.authority : nil
+            let properties = Self.present([
+                "schema.registry.url": urls.joined(separator: ","),
+                "basic.auth.credentials.source": "USER_INFO",
+                "basic.auth.user.info": "\(user):\(password)",
+                "schema.registry.ssl.truststore.type": authority == nil ? nil : "PEM",
+                "schema.registry.ssl.truststore.location": authority,
+            ])
+            add("schema_registry", "Schema registry", properties) {
+                "\($0)=\(PropertiesFile.escaped($1))"
+            }
+        }
         guard let port = ports.redis, let address = port.addresses.first else { return }
         let authority = port.isTLS ? ports.authority : nil
         let login = [user, password].map { ObjectKey.percentEncoded($0, keeping: "-_.") }

@@ -31,6 +31,7 @@ struct MirrorStatus: AsyncParsableCommand {
         commandName: "status",
         abstract: "Show how far the target's copies are behind the source.",
         discussion: """
+            The target is by default the current context's cluster, or the local node's.
             Without --topics and --keyspaces, it shows everything that the target's mirrors select.
             Exits with 2 if a copy is blocked or something is omitted, or with 124 if --wait runs out.
             """
@@ -56,6 +57,8 @@ struct MirrorStatus: AsyncParsableCommand {
     }
 
     func run() async throws {
+        var options = options
+        try options.target.useDefaultCluster()
         guard !options.redis else {
             return try await RedisSides(options, needsSource: true, accepting: accepted.names)
                 .showStatus(wait: wait, output)

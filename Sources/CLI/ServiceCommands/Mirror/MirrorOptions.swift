@@ -288,6 +288,18 @@ struct MirrorTargetOptions: ParsableArguments {
     @Option(name: .customLong("target-sasl-mechanism"), help: SASLMechanismName.help)
     var targetMechanism: SASLMechanismName?
 
+    /// Unless a target is named, selects the cluster that any other command would use.
+    mutating func useDefaultCluster() throws {
+        guard [targetContext, targetEndpoints, targetKafka, targetEtcd].allSatisfy({ $0 == nil })
+        else { return }
+        let settings = try ConnectionOptions.parse([]).settings(for: .kafka, endpoints: [])
+        if case .context(let name) = settings.origin {
+            targetContext = name
+        } else {
+            targetEndpoints = settings.endpoints
+        }
+    }
+
     func side(timeoutSeconds: Int) throws(CLIError) -> MirrorSide {
         let flags: [Context.Field: String?] = [
             .kafkaEndpoints: targetKafka, .etcdEndpoints: targetEtcd, .cacert: targetAuthority,

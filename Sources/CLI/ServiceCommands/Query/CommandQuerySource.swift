@@ -45,6 +45,7 @@ final class CommandQuerySource: QuerySource {
     private var etcd: EtcdTarget?
     private var keyspaces: [String?: CoordinationClient] = [:]
     private var lastKeyspace: String?
+    private var lastRange = RangeRequest()
 
     /// Nil until the registry's port has answered.
     private var hasRegistry: Bool?
@@ -82,7 +83,7 @@ final class CommandQuerySource: QuerySource {
     func range(_ request: RangeRequest, inKeyspace name: String?) async throws -> RangeResponse {
         let target = try await etcdTarget()
         etcd = target
-        lastKeyspace = name ?? target.keyspace
+        (lastKeyspace, lastRange) = (name ?? target.keyspace, request)
         if let client = keyspaces[lastKeyspace] { return try await client.range(request) }
         let client = CoordinationClient(
             endpoints: target.connection.addresses,
@@ -156,7 +157,11 @@ final class CommandQuerySource: QuerySource {
             if case .refused(.unknownTopicOrPartition, let message) = error {
                 return await KafkaOptions.unknownTopic(message, kafka.client)
             }
-            return await KafkaOptions.explain(error, kafka.connection)
+            let explained: any Error = await KafkaOptions.explain(error, kafka.connection)
+            guard let failure = explained as? CommandFailure,
+                let topic = failure.error.failure.firstMatch(of: /topic '([^']+)'/)?.1
+            else { return explained }
+            return failure.needing([.init("read", on: [("topic", String(topic))])])
         }
         guard let connection = etcd?.connection else { return error }
         let failure = error as? MartletError
@@ -170,6 +175,8 @@ final class CommandQuerySource: QuerySource {
         guard let cause = error as? ClientError ?? failure?.etcdError else {
             return failure == nil ? error : connection.timedOut
         }
+        let keys = [(key: lastRange.key, end: lastRange.rangeEnd)]
         return await EtcdTarget(connection: connection, keyspace: lastKeyspace).explain(cause)
+            .needing([.init("read", onKeys: keys, in: lastKeyspace)])
     }
 }

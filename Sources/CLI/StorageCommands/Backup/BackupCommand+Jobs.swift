@@ -101,15 +101,17 @@ extension BackupJob {
     fileprivate var row: [String] {
         let detail = state == .running ? "\(phase): \(progress)" : error?.description
         let cells: [String?] = [
-            id, kind?.rawValue, backup, node, startText,
+            id, kindName, backup, node, startText,
             state == .failed && resumable == true ? "failed, resumable" : state.rawValue, detail,
         ]
         return cells.map { $0 ?? "-" }
     }
 
+    private var kindName: String { kind?.rawValue ?? "verify" }
+
     fileprivate var output: OutputValue {
         [
-            "id": .text(id), "kind": .optional(kind?.rawValue), "backup": .text(backup),
+            "id": .text(id), "kind": .text(kindName), "backup": .text(backup),
             "node": .text(node), "started": .text(startText),
             "state": .text(state.rawValue),
             "phase": .text(phase), "bytes": .integer(bytes), "error": .optional(error?.description),

@@ -218,6 +218,12 @@ extension BackupCommand {
         @OptionGroup var output: OutputOptions
         @OptionGroup var location: BackupLocation
 
+        func validate() throws {
+            // A retry would delete another backup.
+            guard id == "latest" else { return }
+            throw ValidationError("A deletion needs the backup's ID, which 'backup list' shows.")
+        }
+
         func run() async throws {
             guard try location.isCluster() else { return try await delete(in: location.store) }
             try await location.http.withClient { client in

@@ -64,11 +64,14 @@ extension KV {
             if from == nil { try keys.scope.requireConsent(to: "reverting", confirmation) }
             do {
                 try await etcd.withClient(.keyspace) { client, target in
-                    try await revert(in: target.keyspace ?? KeyspaceName.ofDefault, client)
+                    do {
+                        try await revert(on: target, client)
+                    } catch RevertError.denied {
+                        throw denial(RevertError.denied.cause, on: target)
+                    }
                 }
             } catch let error as RevertError {
                 throw CommandFailure(
-                    error == .denied ? .denied : .failure,
                     failure: "cannot revert \(keys.scope)",
                     cause: error.cause,
                     fix: error.fix
@@ -76,7 +79,16 @@ extension KV {
             }
         }
 
-        private func revert(in keyspace: String, _ client: EtcdClient) async throws {
+        private func denial(_ cause: String, on target: EtcdTarget) -> CommandFailure {
+            target.connection.denied(
+                "cannot revert \(keys.scope)",
+                cause: cause,
+                keyspace: target.keyspace
+            )
+        }
+
+        private func revert(on target: EtcdTarget, _ client: EtcdClient) async throws {
+            let keyspace = target.keyspace ?? KeyspaceName.ofDefault
             let revert = try await Progress.during("comparing revisions") {
                 try await KeyRevert(
                     keys.scope,
@@ -94,8 +106,14 @@ extension KV {
             guard try confirmation.approve(revert.plan) else {
                 return show(revert.expected, of: revert)
             }
+            let changesLeasedKeys = revert.plan.risks.contains { $0.name == "leased-keys" }
             let done = try await Progress.during("reverting") {
-                try await revert.run(in: client.history)
+                do {
+                    return try await revert.run(in: client.history)
+                } catch RevertError.denied where changesLeasedKeys {
+                    throw denial("a prefix is not enough for keys with a live lease", on: target)
+                        .needing([.init("read,write", on: [("keyspace", keyspace)])])
+                }
             }
             if let undo = done.undoRevisions {
                 let accepted = revert.plan.risks.map { "--accept \($0.name)" }

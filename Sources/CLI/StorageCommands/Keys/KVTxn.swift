@@ -35,6 +35,34 @@ extension KV {
 
         func run() async throws {
             let script = try readScript()
+            do {
+                try await run(script)
+            } catch let failure as CommandFailure {
+                throw failure.needing(Self.needs(of: script.request, in: failure.denial?.keyspace))
+            }
+        }
+
+        private static func needs(of request: TxnRequest, in keyspace: String?) -> [Denial.Need] {
+            var read = request.compare.map { (key: $0.key, end: $0.rangeEnd) }
+            var written: [(key: ByteSlice, end: ByteSlice)] = []
+            for operation in request.success + request.failure {
+                switch operation.request {
+                case .requestRange(let range): read.append((range.key, range.rangeEnd))
+                case .requestPut(let put):
+                    written.append((put.key, .empty))
+                    if put.prevKv { read.append((put.key, .empty)) }
+                case .requestDeleteRange(let range):
+                    written.append((range.key, range.rangeEnd))
+                    if range.prevKv { read.append((range.key, range.rangeEnd)) }
+                default: break
+                }
+            }
+            return [("read", read), ("write", written)].filter { !$0.1.isEmpty }.map {
+                Denial.Need($0.0, onKeys: $0.1, in: keyspace)
+            }
+        }
+
+        private func run(_ script: TxnScript) async throws {
             let deletions = (script.success + script.failure).compactMap(\.deletion)
             if deletions.contains(where: \.isEverything) {
                 try KeyScope(.empty, isPrefix: true).requireConsent(to: "deleting", confirmation)

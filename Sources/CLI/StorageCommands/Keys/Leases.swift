@@ -99,13 +99,12 @@ struct Leases: AsyncParsableCommand {
             return id
         }
 
-        fileprivate func lease(_ client: EtcdClient, _ target: EtcdTarget) async throws -> LeaseRow
-        {
+        fileprivate func lease(_ client: EtcdClient) async throws -> LeaseRow {
             if let lease = try await client.lease(id) { return lease }
             throw CommandFailure(
                 failure: "there is no lease \(LeaseArgument.text(id))",
                 cause: "it has expired, was revoked, or belongs to another keyspace",
-                fix: "martlet lease list" + (target.keyspace.map { " --keyspace \($0)" } ?? "")
+                fix: "check its ID and --keyspace"
             )
         }
     }
@@ -122,7 +121,7 @@ struct Leases: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient(.keyspace) { client, target in
-                let lease = try await selection.lease(client, target)
+                let lease = try await selection.lease(client)
                 let keys = lease.keys?.map { OutputValue.fields([RecordText.field("key", $0)]) }
                 let field = OutputValue.Field(
                     name: "keys",
@@ -152,9 +151,9 @@ struct Leases: AsyncParsableCommand {
 
         func run() async throws {
             try await etcd.withClient(.keyspace) { client, target in
-                let lease = try await selection.lease(client, target)
+                let lease = try await selection.lease(client)
                 let isApproved = try await confirmation.approve {
-                    try await selection.lease(client, target).revocation
+                    try await selection.lease(client).revocation
                 }
                 if isApproved {
                     let _: LeaseRevokeResponse = try await client.call(

@@ -94,9 +94,33 @@ struct TrashCommand: AsyncParsableCommand {
         }
 
         func run() async throws {
+            var known: TrashSummary?
+            do {
+                try await restore { known = $0 }
+            } catch let failure as CommandFailure {
+                throw failure.needing(known.map(needs) ?? [])
+            }
+        }
+
+        /// Another name takes more, because ACLs go by name.
+        private func needs(toRestore item: TrashSummary) -> [Denial.Need] {
+            guard item.kind != "tenant" else { return [] }
+            let name = newName ?? item.name
+            let renamings = [(item.name, name)] + (renameExisting.map { [(name, $0)] } ?? [])
+            return renamings.flatMap { old, new -> [Denial.Need] in
+                guard old != new else { return [.init("create,delete", on: [(item.kind, old)])] }
+                return [
+                    .init("read,alter,delete", on: [(item.kind, old)]),
+                    .init("create,write", on: [(item.kind, new)]),
+                ]
+            }
+        }
+
+        private func restore(onFinding report: (TrashSummary) -> Void) async throws {
             try await etcd.withClient { client, _ in
                 let trash = try await client.trash()
                 let found = try trash.item(item)
+                report(found)
                 var request = RestoreTrashRequest(
                     id: found.id,
                     name: newName ?? "",
