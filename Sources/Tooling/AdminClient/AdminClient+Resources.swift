@@ -8,7 +8,8 @@ extension AdminClient {
     public func apply(_ body: ApplyRequest) async throws(AdminError) -> ApplyResponse {
         var request = try AdminRequest(.POST, "apply").with(body)
         (request.isLong, request.isIdempotent) = (true, body.dryRun == true)
-        request.needsSafeDefaults = body.dryRun != true
+        request.isChange = body.dryRun != true
+        request.needsSafeDefaults = request.isChange
         return try await call(request)
     }
 
@@ -204,7 +205,7 @@ extension AdminClient {
     /// Sends a dry run, which can be repeated whatever its method is.
     func plan(of request: AdminRequest) async throws(AdminError) -> LossPlan {
         var request = request
-        request.isIdempotent = true
+        (request.isIdempotent, request.isChange) = (true, false)
         return (try await call(request) as PlanResponse).plan
     }
 

@@ -120,7 +120,7 @@ public actor AdminClient {
                 } else {
                     // Another node would give the same verdict, and has no more quota to offer.
                     guard error.isTransient, error.code != .throttled else { throw error }
-                    failure = error
+                    if failure?.code != .outcomeUnknown { failure = error }
                 }
                 current = (index + 1) % endpoints.count
                 if isSent, error.isOutcomeUnknown, !request.isIdempotent { throw error }
@@ -162,7 +162,7 @@ public actor AdminClient {
         )
         switch await transport.send(request, to: node, as: credentials, timeout: timeout) {
         case .success(let response):
-            try response.check()
+            try response.check(isChange: request.isChange)
             return response
         case .failure(let failure):
             needsCredentials[node] = nil

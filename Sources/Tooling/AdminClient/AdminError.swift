@@ -10,6 +10,9 @@ public enum AdminError: Error, Sendable, Equatable {
         case unknownHost = "unknown_host"
         case unauthenticated, forbidden, conflict, throttled, unavailable, timeout
 
+        /// Stands for `unavailable` if the request is a change that may have been made.
+        case outcomeUnknown
+
         /// Any other code, including those of newer versions.
         case other
     }
@@ -48,7 +51,8 @@ public enum AdminError: Error, Sendable, Equatable {
         case .connectionLost: true
         // A proxy responds like this while it has no node to forward to.
         case .notAdminAPI(_, let status): (502...504).contains(status)
-        case .rejected(let code, _): [.throttled, .unavailable, .timeout].contains(code)
+        case .rejected(let code, _):
+            [.throttled, .unavailable, .timeout, .outcomeUnknown].contains(code)
         case .credentialsNeedTLS, .loginRequired, .cancelled: false
         }
     }
@@ -58,7 +62,7 @@ public enum AdminError: Error, Sendable, Equatable {
         switch self {
         case .connectionLost, .cancelled: true
         case .notAdminAPI: isTransient
-        case .rejected(let code, _): code == .unavailable || code == .timeout
+        case .rejected(let code, _): [.unavailable, .timeout, .outcomeUnknown].contains(code)
         case .unreachable, .credentialsNeedTLS, .loginRequired: false
         }
     }

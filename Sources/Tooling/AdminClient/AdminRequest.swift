@@ -22,6 +22,9 @@ struct AdminRequest: Sendable {
     /// Whether an ``OutdatedNode`` would lose data or leave access behind.
     var needsSafeDefaults = false
 
+    /// False for a read and for a dry run.
+    var isChange: Bool
+
     /// A query parameter that is nil is left out.
     init(_ method: HTTPMethod, _ path: String..., query: [String: String?] = [:]) {
         // Dots are encoded, so that no proxy resolves a name such as `..`.
@@ -32,6 +35,7 @@ struct AdminRequest: Sendable {
             path.map(encode).joined(separator: "/")
             + (pairs.isEmpty ? "" : "?" + pairs.sorted().joined(separator: "&"))
         isIdempotent = method != .POST
+        isChange = method != .GET && !pairs.contains("dry_run=true")
     }
 
     init<Resource: CollectedResource>(
@@ -64,6 +68,7 @@ struct AdminResponse: Sendable {
     private struct Failure: Decodable {
         let code: String
         let message: String
+        let outcome: String?
     }
 
     let node: Endpoint
@@ -71,10 +76,12 @@ struct AdminResponse: Sendable {
     let body: Data
 
     /// Throws the error that the response reports, if any.
-    func check() throws(AdminError) {
+    func check(isChange: Bool = false) throws(AdminError) {
         guard !(200..<300).contains(status) else { return }
         let failure: Failure = try decode()
-        throw .rejected(AdminError.Code(rawValue: failure.code) ?? .other, message: failure.message)
+        let code = AdminError.Code(rawValue: failure.code) ?? .other
+        let mayBeMade = isChange && code == .unavailable && failure.outcome != "not_executed"
+        throw .rejected(mayBeMade ? .outcomeUnknown : code, message: failure.message)
     }
 
     func decode<Value: Decodable>() throws(AdminError) -> Value {

@@ -10,6 +10,7 @@ import socket
 import pytest
 
 from harness import MARTLET, ROOT, run
+from harness.mock_http import MockServer
 
 USAGE, UNAVAILABLE = 64, 69
 
@@ -131,3 +132,24 @@ def test_an_error_has_one_style(command, mistake, words, fragment, closed_port, 
     assert [line[:7] for line in lines] == ["error: ", "cause: ", "fix:   "], done.stderr
     assert all(line[7:].strip() and not line.endswith(".") for line in lines), done.stderr
     assert not lines[0][7].isupper() and fragment in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize(("outcome", "code"), [("unknown", 124), ("not_executed", UNAVAILABLE)])
+def test_a_change_that_may_have_been_made_is_not_a_plain_failure(outcome, code):
+    def answer(request):
+        request.protocol_version, request.close_connection = "HTTP/1.1", False
+        if request.path.endswith("/session"):
+            return 200, {"state": "anonymous", "login_methods": [], "node": "n1", "version": "9.0.0"}
+        return 503, {"code": "unavailable", "message": "request timed out", "outcome": outcome}
+
+    with MockServer(answer) as node:
+        for command, expected in [
+            ("cache set k v", code),
+            ("backup create", code),
+            ("cache get k", UNAVAILABLE),
+        ]:
+            done = run(MARTLET, *command.split(), "--endpoints", node.url, check=False)
+            assert "request timed out" in done.stderr
+            assert (done.returncode, "may still be applied" in done.stderr) == (expected, expected == 124), (
+                command
+            )

@@ -54,10 +54,9 @@ extension Connection {
                 return denied(message, cause: cause)
             }
             fix = advice
-        case .unavailable, .timeout:
-            (exit, cause) = (
-                code == .timeout ? .timedOut : .unavailable, "a node or its quorum did not answer"
-            )
+        case .timeout, .outcomeUnknown: return outcomeUnknown(message)
+        case .unavailable:
+            (exit, cause) = (.unavailable, "a node or its quorum did not answer")
             fix = "try again, or check the cluster: \(statusCommand)"
         case .invalidRequest, .notFound, .tooLarge, .conflict, .other:
             (exit, cause, fix) = (

@@ -49,6 +49,16 @@ package struct Connection: Sendable {
         )
     }
 
+    /// The node has responded, but cannot tell whether the request took effect.
+    func outcomeUnknown(_ message: String) -> CommandFailure {
+        CommandFailure(
+            .timedOut,
+            failure: message,
+            cause: "a node or its quorum did not answer; a write may still be applied",
+            fix: "see whether it was before you try again, and check the cluster: \(statusCommand)"
+        )
+    }
+
     var loginRequired: CommandFailure {
         CommandFailure(
             .denied,

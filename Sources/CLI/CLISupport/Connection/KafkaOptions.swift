@@ -93,9 +93,10 @@ package struct KafkaOptions: ParsableArguments {
                 message,
                 cause: "no ACL allows the request on the \(deniedResource(code) ?? "")"
             )
+        case .refused(.requestTimedOut, let message), .refused(.networkException, let message):
+            connection.outcomeUnknown(message)
         case .refused(let code, let message):
             CommandFailure(
-                code == .requestTimedOut ? .timedOut : .failure,
                 failure: message,
                 cause: "the server rejected the request (\(code))",
                 fix: fix(code, message, connection)

@@ -177,7 +177,11 @@ struct StoredRules: Sendable {
         node.suspendRules(of: tenant.id)
         // A node that is stopping or starting sends heartbeats for longer than it answers.
         for _ in 0..<Self.attemptsMax where await cache.announceRules(of: tenant.id) { return }
-        throw APIError(.unavailable, "the change is stored, but not all nodes have it yet")
+        throw APIError(
+            .unavailable,
+            "the change is stored, but not all nodes have it yet",
+            outcome: .executed
+        )
     }
 
     /// A restore has checked the backup against the rules that it found.

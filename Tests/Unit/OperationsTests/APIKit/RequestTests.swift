@@ -1,10 +1,25 @@
 import FoundationEssentials
 import HTTPTypes
+import MartletClientCore
+import MartletEtcdWire
 import MartletModel
 import MartletOperations
 import Testing
 
 @Suite struct RequestTests {
+    @Test func anErrorHasTheOutcomeOfItsReason() {
+        let cases: [(FailureReason, APIError.Code, APIError.Outcome?)] = [
+            (.noLeader, .unavailable, .notExecuted), (.proposalTimedOut, .unavailable, .unknown),
+            (.responseLost, .unavailable, .executed), (.unknown, .internal, .unknown),
+            (.alreadyExists, .conflict, nil),
+        ]
+        for (reason, code, outcome) in cases {
+            let status = EtcdStatus(reason, code: reason.code, message: "")
+            let error = APIError(ClientError.refused(status))
+            #expect(error.code == code && error.outcome == outcome, "\(reason)")
+        }
+    }
+
     @Test func aRequestBodyNamesItsWrongFieldWithoutQuotingValues() {
         struct Body: Codable {
             var dryRun: Bool?

@@ -52,7 +52,11 @@ public struct Authenticator: Sendable {
             let presented = try? await credential(), mayNameTenant(presented, anonymous.metadata)
         {
             guard let current = try? await node.currentMetadata() else {
-                throw APIError(.unavailable, "the node cannot check this login without a quorum")
+                throw APIError(
+                    .unavailable,
+                    "the node cannot check this login without a quorum",
+                    outcome: .notExecuted
+                )
             }
             anonymous.metadata = current
         }
@@ -177,7 +181,11 @@ public struct Authenticator: Sendable {
                 tokens.verify(text) { continuation.resume(returning: $0) }
             }
             guard result != .failure(.unavailable) else {
-                throw APIError(.unavailable, "the token's issuer cannot be reached")
+                throw APIError(
+                    .unavailable,
+                    "the token's issuer cannot be reached",
+                    outcome: .notExecuted
+                )
             }
             return (try? result.get()).map(LoginClaim.token)
         }

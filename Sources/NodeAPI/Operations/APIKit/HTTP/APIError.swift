@@ -19,15 +19,28 @@ public struct APIError: Error, Sendable, Encodable, Equatable {
         case timeout
     }
 
+    /// What became of the step of the request that failed.
+    public enum Outcome: String, Sendable, Encodable {
+        case notExecuted = "not_executed"
+        case executed, unknown
+    }
+
     public var code: Code
     public var message: String
+
+    /// Nil for a refusal with a status below 500, which was not executed.
+    public var outcome: Outcome?
 
     /// The plan of an operation that was refused for its risks.
     public var plan: LossPlan?
 
-    public init(_ code: Code, _ message: String) {
+    /// A failure of the server has an unknown outcome, unless `outcome` promises more.
+    public init(_ code: Code, _ message: String, outcome: Outcome? = nil) {
         self.code = code
         self.message = message
+        let isRefusal = status.kind != .serverError
+        self.outcome = isRefusal && outcome == .notExecuted ? nil : outcome
+        if outcome == nil, !isRefusal { self.outcome = .unknown }
     }
 
     public var status: HTTPResponse.Status {
@@ -76,7 +89,8 @@ extension APIError {
         case .notReady:
             self.init(
                 .unavailable,
-                "the node has not caught up with the cluster: retry, or use another node"
+                "the node has not caught up with the cluster: retry, or use another node",
+                outcome: .notExecuted
             )
         case .loginRequired: self.init(LoginError.revoked)
         case .loginEnded(let error): self.init(error)
@@ -96,26 +110,30 @@ extension APIError {
     }
 
     private init(etcd error: ClientError) {
-        guard let status = error.status else {
-            self.init(error == .timedOut ? .timeout : .unavailable, "\(error)")
-            return
-        }
-        let message = status.text
-        switch status.reason {
-        case .loginRequired, .unauthenticated: self.init(.forbidden, Self.loginNeeded)
-        case .permissionDenied: self.init(.forbidden, message)
-        case .requestTooLarge, .messageTooLarge, .responseTooLarge: self.init(.tooLarge, message)
-        case .throttled: self.init(.throttled, message)
-        case .compacted: self.init(.compacted, message)
-        case .invalid, .tooManyOperations, .authenticationFailed, .outOfRange:
-            self.init(.invalidRequest, message)
-        case .timedOut: self.init(.timeout, message)
-        case .notFound, .leaseNotFound: self.init(.notFound, message)
-        case .internalError, .corrupt: self.init(.internal, message)
-        case .cancelled, .unavailable, .outcomeUnknown, .noLeader, .unhealthyCluster,
-            .promotionIncomplete, .proposalTimedOut, .responseLost, .permissionsChanged:
-            self.init(.unavailable, message)
-        default: self.init(.conflict, message)
+        let reason = error.reason
+        let outcome: Outcome =
+            switch reason.outcome {
+            case .executed: .executed
+            case .notExecuted: .notExecuted
+            case .unknown: .unknown
+            }
+        let needsLogin = reason == .loginRequired || reason == .unauthenticated
+        let message = needsLogin ? Self.loginNeeded : error.status?.text ?? "\(error)"
+        self.init(Self.code(of: reason), message, outcome: outcome)
+    }
+
+    private static func code(of reason: FailureReason) -> Code {
+        switch reason {
+        case .loginRequired, .unauthenticated, .permissionDenied: .forbidden
+        case .requestTooLarge, .messageTooLarge, .responseTooLarge: .tooLarge
+        case .throttled: .throttled
+        case .compacted: .compacted
+        case .invalid, .tooManyOperations, .authenticationFailed, .outOfRange: .invalidRequest
+        case .timedOut: .timeout
+        case .notFound, .leaseNotFound: .notFound
+        case .internalError, .corrupt, .unknown: .internal
+        case .unavailable, .noLeader, .unhealthyCluster: .unavailable
+        default: reason.outcome == .notExecuted ? .conflict : .unavailable
         }
     }
 
