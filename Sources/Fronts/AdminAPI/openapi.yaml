@@ -905,7 +905,7 @@ components:
 
   responses:
     Error:
-      description: The request failed. After status 503 or 504, a change may or may not have been made.
+      description: The request failed. After a status from 500, a change may have been made, unless `outcome` is `not_executed`.
       content:
         application/json:
           schema:
@@ -914,6 +914,7 @@ components:
             properties:
               code: {type: string, enum: [invalid_request, unauthenticated, forbidden, not_found, method_not_allowed, conflict, compacted, precondition_failed, too_large, unsupported_media_type, unknown_host, throttled, internal, unavailable, timeout]}
               message: {type: string}
+              outcome: {type: string, enum: [not_executed, executed, unknown], description: "What became of the step that failed; a request's earlier steps are not undone. Absent from a refusal with a status below 500."}
               plan: {$ref: "#/components/schemas/LossPlan"}
     Plan:
       description: The plan of a dry run.
@@ -992,7 +993,7 @@ components:
         move: {description: Describes a move of its keys that is under way.}
         bytes: {description: "In a list, the size of one replica of each partition; omitted if one did not answer."}
     CachePrefixResource:
-      description: An existing durable prefix keeps the settings that are omitted. An empty `leader_region` lets any region lead.
+      description: An existing prefix keeps the settings that are omitted, as far as its new mode has them; a new one is backed by the keyspace `default`. An empty `leader_region` lets any region lead.
       properties:
         prefix: {description: "Required in a manifest, and not allowed elsewhere."}
     ServiceName: {type: string, pattern: "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}

@@ -32,9 +32,9 @@ public struct CachePrefixResource: DeclaredResource, Equatable {
             "keyspace",
             .string,
             .optional,
-            "The keyspace that holds the keys; required for write-through and write-back.",
+            "For write-through and write-back, the keyspace that holds the keys; Terraform requires it.",
             flag: .init(
-                help: "The keyspace that holds the keys. (default: default)",
+                help: "The keyspace that holds the keys. (default: the present one, or default)",
                 valueName: "name"
             )
         ),
@@ -53,7 +53,8 @@ public struct CachePrefixResource: DeclaredResource, Equatable {
             "Whether the cache discards the history of the whole keyspace.",
             flag: .init(
                 help:
-                    "Let the cache discard the history of the whole keyspace, which etcd clients then cannot read."
+                    "Let the cache discard the history of the whole keyspace, which etcd clients then cannot read.",
+                syntax: .negatable
             )
         ),
         .init(
@@ -183,7 +184,7 @@ public struct CachePrefixResource: DeclaredResource, Equatable {
             } else if mode == .volatile, clearable == true {
                 "a flush always drops volatile keys: leave out clearable"
             } else if mode == .durable {
-                rangeProblem
+                rangeProblem ?? policy.regionProblem
             } else if partitions != nil || hasPlacement {
                 "only a durable prefix has partitions, replicas and regions"
             } else {
@@ -206,7 +207,7 @@ public struct CachePrefixResource: DeclaredResource, Equatable {
     }
 
     /// The prefix with the settings that it leaves out taken from `current`, as far as its mode has them.
-    func completed(from current: CachePrefixResource?) -> CachePrefixResource {
+    public func completed(from current: CachePrefixResource?) -> CachePrefixResource {
         guard mode != .volatile else { return self }
         var whole = self
         if mode == current?.mode { whole.delayMs = delayMs ?? current?.delayMs }

@@ -75,6 +75,17 @@ public struct KeyspaceResource: DeclaredResource, CollectedResource, Equatable {
     }
 
     public func validatePolicy() throws(ManifestError) {
-        if let rangeProblem { throw ManifestError("keyspace \(name): \(rangeProblem)") }
+        if let problem = rangeProblem ?? policy?.regionProblem {
+            throw ManifestError("keyspace \(name): \(problem)")
+        }
+    }
+}
+
+extension KeyspacePolicy {
+    /// Nil if the names and the number of its regions are valid.
+    var regionProblem: String? {
+        let names = regions + (leaderRegion.isEmpty ? [] : [leaderRegion])
+        return regions.count <= PlacementPolicy.regionsMax && names.allSatisfy(RegionName.isValid)
+            ? nil : PlacementProblem.invalidRegions.description
     }
 }

@@ -19,7 +19,9 @@ extension LossPlan {
     /// Nil `admins` keeps the current ones.
     public init(updating tenant: TenantSummary, admins: [String]? = nil, suspends: Bool = false) {
         self.init("\(suspends ? "suspend" : "update") tenant \(tenant.name)")
-        if let admins { effects = Self.losses(ofAdmins: tenant.admins, becoming: admins) }
+        if let admins = admins?.map(ACLPrincipal.shortened) {
+            effects = Self.losses(ofAdmins: tenant.admins, becoming: admins)
+        }
         if suspends {
             effects.append(
                 "all its clients are rejected until it is resumed; "

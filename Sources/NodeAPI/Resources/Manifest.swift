@@ -68,8 +68,18 @@ public struct TenantResource: DeclaredResource, Equatable {
         if let name, !TenantName.isValid(name) {
             throw ManifestError("invalid tenant name '\(name)': \(ManifestError.labelRule)")
         }
-        for user in (admins ?? []) + (userQuotas?.keys.sorted() ?? []) {
+        let admins = (admins ?? []).map(ACLPrincipal.shortened)
+        for user in admins + (userQuotas?.keys.sorted() ?? []) {
             try UserResource.validate(name: user)
+        }
+        guard !admins.contains("*") else {
+            throw ManifestError("'*' cannot be an admin; name each admin")
+        }
+        guard admins.count <= ControllerLimits.adminsOfTenantMax else {
+            throw ManifestError("a tenant has at most \(ControllerLimits.adminsOfTenantMax) admins")
+        }
+        if let problem = KeyspacePolicy(regions: regions ?? []).regionProblem {
+            throw ManifestError(problem)
         }
         try quotas?.validate(isOfUser: false)
         for limits in (userQuotas ?? [:]).values { try limits.validate(isOfUser: true) }

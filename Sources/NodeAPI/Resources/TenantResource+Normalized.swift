@@ -32,7 +32,7 @@ extension TenantResource {
             return rule
         }
         var result = self
-        result.admins = try admins?.map(local)
+        result.admins = try admins?.map(ACLPrincipal.shortened).map(local)
         result.acls = try acls?.map(stored)
         result.topics = try topics?.map { (topic) throws(ManifestError) in try topic.normalized() }
         if let userQuotas {

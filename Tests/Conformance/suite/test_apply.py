@@ -148,11 +148,40 @@ def test_a_file_that_cannot_be_applied_changes_nothing(tenants, martlet):
         ("  - name: newer\n    topics: [{name: a, settings: {no.such: 1}}]\n", 1, "cannot create topic a"),
     ]:
         assert message in martlet("apply", first + rest, code=code)
+    for rest, code, message in [
+        ("    regions: [eu west]\n", 64, "invalid regions"),
+        ("  - {name: newer, admins: [strict/a]}\n", 1, "belongs to tenant strict"),
+        ("    admins: ['*']\n", 64, "cannot be an admin"),
+        ("    cache-prefixes: [{prefix: a, mode: durable, leader-region: eu west}]\n", 64, "invalid regions"),
+        ("  - name: newer\n    keyspaces: [{name: b, regions: [eu west]}]\n", 64, "invalid regions"),
+    ]:
+        assert message in martlet("diff", first + rest, code=code)
     assert "only a cluster admin" in martlet("apply", first, account=admin, code=77)
     root = AdminAPI.of(tenants.root)
     assert root.status("GET", "tenants/untouched") == 404 and root.get("tenants/strict")["keyspaces"] == 1
     wrong = Account(tenants.cluster, "root", "wrong")
     assert "authentication failed" in martlet("diff", first, account=wrong, code=77)
+
+
+def test_an_admin_is_stored_without_kafkas_prefix(tenants, martlet):
+    root, text = AdminAPI.of(tenants.root), "tenants: [{name: prefixed, admins: ['User:a']}]\n"
+    root.post("tenants", {"name": "prefixed", "admins": ["User:a"]})
+    tenants.sync()
+    assert root.get("tenants/prefixed")["admins"] == ["a"]
+    assert martlet("diff", text) == "no changes\n"
+
+
+def test_the_commands_take_the_values_that_a_file_does(tenants, tmp_path):
+    admin = tenants.create_tenant("agreed")
+    create_topic(admin, "t", 2)
+    admin.cli("topic", "set", "t", "--partitions", "2", "--yes")
+    (tmp_path / "long").write_text("x" * 1025)
+    for words in [
+        ("topic", "create", "u", "--partitions=-1"),
+        ("topic", "create", "u", "--replicas=-1"),
+        ("user", "create", "u", "--new-password-file", tmp_path / "long"),
+    ]:
+        assert admin.cli(*words, check=False).returncode == 64, words
 
 
 def test_diff_rejects_a_file_that_takes_the_callers_admin_role(tenants, martlet):

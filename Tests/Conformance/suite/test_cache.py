@@ -48,6 +48,20 @@ def tenants(make_module_cluster, signing_key):
     return tenants
 
 
+def test_a_backed_prefix_keeps_the_settings_that_are_omitted(tenants):
+    owner = tenants.create_tenant("keeping")
+    owner.cli("keyspace", "create", "shop")
+    change = ("prefix", "set", "cart:", "--mode", "write-back")
+    cache_cli(owner, *change, "--keyspace", "shop", "--compact", "--clearable")
+    cache_cli(owner, *change, "--delay", "2s")
+    api = AdminAPI.of(owner)
+    kept = {"prefix": "cart:", "mode": "write-back", "keyspace": "shop", "delay_ms": 2000, "clearable": True}
+    assert api.put("cache/prefix", {"mode": "write-back"}, prefix="cart:") == kept | {"compact": True}
+    cache_cli(owner, *change, "--no-compact")
+    assert api.put("cache/prefix", {"mode": "write-back"}, prefix="cart:") == kept
+    assert api.put("cache/prefix", {"mode": "write-back"}, prefix="new:")["keyspace"] == "default"
+
+
 def with_prefixes(tenants, name):
     """The admin of a tenant with volatile keys, `through:` and `back:`, which flushes after a minute."""
     owner = tenants.create_tenant(name)

@@ -291,6 +291,12 @@ def test_the_consoles_forms_need_consent(tenants, api):
             assert api.get(path) == before
             console.confirm({consent: True})
             assert api.get(path) != before
+        api.patch("tenants/edited", {"admins": ["CN=a,O=b"]})
+        console.open("/tenants/edited")
+        console.click("Edit tenant")
+        expect(console.dialog.get_by_label("Admins")).to_have_value('"CN=a,O=b"')
+        console.confirm({"Admins": '"CN=a,O=b", bo'})
+        assert api.get("tenants/edited")["admins"] == ["CN=a,O=b", "bo"]
 
 
 @pytest.mark.parametrize(

@@ -66,6 +66,12 @@ package struct FieldOptions<Source: OptionFields>: ParsableArguments, CustomRefl
         values[field]?.elements?.compactMap(\.string) ?? []
     }
 
+    /// For a request in which a number outside its field's range has a meaning, such as Kafka's -1.
+    package func checkRanges<Resource>() throws where Source == OptionalFields<Resource> {
+        guard let problem = Resource.rangeProblem(in: values) else { return }
+        throw ValidationError("Invalid option: \(problem).")
+    }
+
     /// The resource with its required fields, the options, and an empty value in each cleared field.
     package func resource<Resource>(
         _ required: [String: JSONValue],

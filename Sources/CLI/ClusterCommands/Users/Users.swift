@@ -181,7 +181,9 @@ extension Users {
 
         /// The credentials are derived here, so the password never leaves this machine.
         func set(_ name: String, isNew: Bool, with etcd: EtcdOptions) async throws {
-            let password = ByteSlice(try given(for: name) ?? Password.readNew(for: name))
+            let password = ByteSlice(
+                try given(for: name) ?? Self.checked(Password.readNew(for: name))
+            )
             try await etcd.withClient(.cluster) { client, _ in
                 try await client.setUser(
                     name,
@@ -202,7 +204,17 @@ extension Users {
                     fix: "--iterations \(SCRAMCredential.iterationsByDefault)"
                 )
             }
-            return try fields.resource(["name": .string(name)]).password
+            return try fields.resource(["name": .string(name)]).password.map(Self.checked)
+        }
+
+        /// The cluster gets only the credentials, so it cannot check the password.
+        private static func checked(_ password: String) throws -> String {
+            do {
+                try UserResource.validate(password: password)
+            } catch {
+                throw ValidationError(error.message)
+            }
+            return password
         }
     }
 }

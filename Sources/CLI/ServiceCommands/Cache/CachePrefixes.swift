@@ -62,8 +62,9 @@ struct CachePrefixes: AsyncParsableCommand {
             commandName: "set",
             abstract: "Set a prefix's mode or its number of partitions; it keeps its keys.",
             discussion: """
-                It needs a tenant admin, and returns once all nodes use the new mode. A durable prefix \
-                keeps the settings that are not given. The prefix '' covers all other keys, \
+                It needs a tenant admin, and returns once all nodes use the new mode. A prefix keeps \
+                the settings that are not given, as far as its new mode has them; --no-compact and \
+                --no-clearable turn those off. The prefix '' covers all other keys, \
                 and is durable and clearable until you change it.
 
                 Examples:
@@ -125,7 +126,6 @@ struct CachePrefixes: AsyncParsableCommand {
         func run() async throws {
             var wanted = try declared()
             wanted.prefix = nil
-            if mode.hasKeyspace { wanted.keyspace = wanted.keyspace ?? "default" }
             let request = try ServiceRequest(
                 "cache.prefix",
                 .put,
@@ -147,7 +147,7 @@ struct CachePrefixes: AsyncParsableCommand {
                 )
             }
             stored.show(output)
-            guard wanted.compact != true, mode.hasKeyspace else { return }
+            guard stored.settings.compact != true, mode.hasKeyspace else { return }
             Output.note(
                 "overwritten values take room until the keyspace is compacted: "
                     + "add --compact unless etcd clients need its history"

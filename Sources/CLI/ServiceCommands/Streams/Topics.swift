@@ -43,6 +43,8 @@ struct Topics: AsyncParsableCommand {
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
+        func validate() throws { try fields.checkRanges() }
+
         func run() async throws {
             let topic = try fields.resource(["name": .string(name)])
             settings.warnOfDuplicates()
@@ -143,6 +145,7 @@ struct Topics: AsyncParsableCommand {
         private var dryRun: Bool { confirmation.dryRun }
 
         func validate() throws {
+            try fields.checkRanges()
             if fields.values["replicas"] != nil {
                 try settings.checkNotAssigned(TopicResource.replicasSetting)
             }
@@ -160,7 +163,15 @@ struct Topics: AsyncParsableCommand {
             )
             update.settings.merge(settings.all.map { ($0.name, $0.value) }) { $1 }
             settings.warnOfDuplicates()
-            try await kafka.withClient { [update] client in
+            try await kafka.withClient { [wanted = update] client in
+                var update = wanted
+                // Kafka's request rejects the present count.
+                if let count = update.partitions,
+                    try await client.metadata(of: [name]).topics.first?.partitions.count
+                        == Int(count)
+                {
+                    update.partitions = nil
+                }
                 try await client.topics.update(update, isDryRun: true)
                 let isApproved = try await confirmation.approve {
                     try await client.settings.plan(for: update)

@@ -1,6 +1,7 @@
 internal import MartletClientCore
 internal import MartletController
 internal import MartletCryptography
+internal import MartletHost
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletOperations
@@ -77,6 +78,9 @@ struct ManagedTenant {
                     in: planned.change
                 )
             }
+            if let problem = userProblem(in: planned, image) {
+                throw APIError(.invalidRequest, problem)
+            }
             try role.check(planned)
             try placement.check(planned)
         }
@@ -109,6 +113,27 @@ struct ManagedTenant {
                 throw failure
             }
         }
+    }
+
+    /// Why the change would be rejected for a user that it names.
+    private func userProblem(in planned: PlannedChange, _ image: MetadataImage) -> String? {
+        let users: [String]
+        switch planned.operation {
+        case .createTenant(let tenant): users = tenant.admins ?? []
+        case .updateTenant(let update): users = update.admins ?? []
+        case .setQuotas(_, let user?): users = [user]
+        case .addACL(let rule): users = [rule.user]
+        case .setPassword(let user, isNew: true) where user.name.contains(":"):
+            return
+                "invalid user name '\(Redaction.user(user.name))': a colon ends the name in a login"
+        default: return nil
+        }
+        // Others must not learn which tenants exist.
+        guard caller.permissions.isClusterAdmin else { return nil }
+        let other = users.compactMap { TenantName.split($0)?.tenant }.first {
+            $0 != name && image.tenancy[name: $0]?.isDefault == false
+        }
+        return other.map { "a user belongs to tenant \($0), not to \(name); remove the prefix" }
     }
 
     private func checkCachePrefixes(

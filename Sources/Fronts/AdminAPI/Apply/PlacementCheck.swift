@@ -20,8 +20,8 @@ struct PlacementCheck {
             case .refused(let refusal) = controller.apply(record)
         else { return }
         switch refusal {
-        // The first passes by itself, and the change reports the second as invalid input.
-        case .placement(.notEnabled), .placement(.invalidRegions): return
+        // This passes by itself.
+        case .placement(.notEnabled): return
         case .placement, .tenancy(.regionNotAllowed):
             throw APIError(APIError(.conflict, OperationError(refusal).message), in: planned.change)
         // Other limits may depend on changes that are not replayed.

@@ -233,7 +233,12 @@ extension StoredRules {
         }
         if !isDryRun { try await establishDefault(beforeChanging: wanted.name) }
         var whole = wanted
-        if wanted.mode == .durable, wanted.clearable == nil {
+        if wanted.mode.hasKeyspace {
+            let old = try await read().view.rules.first {
+                $0.isAt(wanted.name) && $0.problem == nil
+            }
+            whole = wanted.completed(from: old?.settings)
+        } else if wanted.mode == .durable, wanted.clearable == nil {
             // FLUSHALL keeps working when the empty prefix becomes durable.
             let old = try await read().view.rules.first {
                 $0.isAt(wanted.name) && $0.mode == .durable
@@ -262,17 +267,23 @@ extension StoredRules {
 }
 
 extension PrefixRule {
-    /// The placement is that of the first partition that exists.
-    fileprivate func status(
-        in stored: StoredRules,
-        withSize: Bool
-    ) async throws -> CachePrefixStatus {
+    /// Without the placement, which the partitions have.
+    fileprivate var settings: CachePrefixResource {
         var settings = CachePrefixResource(
             prefix,
             mode: .init(rawValue: mode.rawValue) ?? .volatile
         )
         (settings.keyspace, settings.delayMs, settings.partitions) = (keyspace, delayMs, partitions)
         (settings.compact, settings.clearable) = (compact, clearable)
+        return settings
+    }
+
+    /// The placement is that of the first partition that exists.
+    fileprivate func status(
+        in stored: StoredRules,
+        withSize: Bool
+    ) async throws -> CachePrefixStatus {
+        var settings = settings
         guard let keyspaces = try await stored.partitions(of: self) else {
             return CachePrefixStatus(settings)
         }

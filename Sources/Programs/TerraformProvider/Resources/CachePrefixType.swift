@@ -106,9 +106,14 @@ struct CachePrefixType: ResourceType {
     }
 
     /// Without the empty list of regions, which only a durable prefix may have.
+    ///
+    /// It has the default delay, because nil would keep the present one.
     private func resource(_ object: Object) throws -> CachePrefixResource {
         var prefix = try CachePrefixResource(object)
         if prefix.regions == [] { prefix.regions = nil }
+        if prefix.mode == .writeBack, prefix.delayMs == nil {
+            prefix.delayMs = CachePrefixResource.defaultDelayMs
+        }
         return prefix
     }
 }

@@ -69,7 +69,13 @@ export const timeValue = (input) => (input.value ? new Date(input.value).getTime
 
 /** @type {(input: HTMLInputElement) => string[]} The items of a comma-separated list. */
 export const listValue = (input) =>
-  input.value.split(",").map((item) => item.trim()).filter(Boolean);
+  [...input.value.matchAll(/\s*"((?:[^"\\]|\\.)*)"\s*(?=,|$)|[^,]+/g)]
+    .map(([item, quoted]) => quoted?.replace(/\\(.)/g, "$1") ?? item.trim())
+    .filter(Boolean);
+
+/** The text from which `listValue` reads these items; one with a comma is in double quotes. */
+export const listText = (items) =>
+  items.map((item) => (/[,"]|^\s|\s$/.test(item) ? `"${item.replace(/["\\]/g, "\\$&")}"` : item)).join(", ");
 
 /**
  * Shows or hides a control's field. A hidden control is disabled, so that it is not validated.

@@ -3,7 +3,7 @@
 import { api } from "../core/api.js";
 import { h } from "../core/dom.js";
 import {
-  field, fieldRow, InputError, integerInput, integerValue, listValue, select, textInput,
+  field, fieldRow, InputError, integerInput, integerValue, listText, listValue, select, textInput,
 } from "./fields.js";
 import { pairsInput } from "./pairs-input.js";
 
@@ -35,7 +35,7 @@ export async function resourceFields(schemaName, overrides = {}, current = {}) {
     }
     const [control, read] = input(schema, { required: required.includes(name), ...attributes }) ?? [];
     if (!control) continue;
-    const initial = [current[name] ?? []].flat().join(", ");
+    const initial = Array.isArray(current[name]) ? listText(current[name]) : String(current[name] ?? "");
     if (initial) control.value = initial;
     controls[name] = control;
     elements.push(field(label, control, hint));

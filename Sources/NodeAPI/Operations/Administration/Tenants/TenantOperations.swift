@@ -112,6 +112,7 @@ extension OperationContext {
         guard names.count <= limit else {
             throw OperationError(tenancy: .limitExceeded("admins of a tenant", limit: limit))
         }
+        let names = names.map(ACLPrincipal.shortened)
         guard !names.contains("*") else {
             throw OperationError(.invalid, "'*' cannot be an admin; name each admin")
         }

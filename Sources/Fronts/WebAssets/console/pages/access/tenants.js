@@ -56,7 +56,7 @@ export function tenantsPage({ session, signal }) {
 async function createTenant() {
   const { elements, read } = await resourceFields("TenantResource", {
     name: { hint: "Lower-case letters, digits and hyphens.", required: true },
-    admins: { hint: "Such as alice, bob. Create these users afterwards." },
+    admins: { hint: 'Such as alice, "CN=bob,O=acme". Create these users afterwards.' },
   });
   const quotas = quotaInputs(QUOTAS);
   formDialog({

@@ -95,17 +95,17 @@ function storage({ mode, keyspace, delay_ms, compact, partitions, replicas, regi
 async function setPrefix(onChange) {
   const { elements, controls, read } = await resourceFields("CachePrefixResource", {
     prefix: {
-      hint: "It keeps its keys, and if it is durable the settings that you leave empty.",
+      hint: "It keeps its keys, and the settings that you leave empty.",
       placeholder: "All other keys",
     },
     mode: { onchange: showFields },
-    keyspace: { hint: "Users of the prefix need ACLs on this keyspace too.", required: true, value: "default" },
-    delay_ms: { label: "Delay", hint: "In milliseconds. A node that fails loses this much.", value: 1000 },
+    keyspace: { hint: "Users of the prefix need ACLs on this keyspace too.", placeholder: "The present one, or default" },
+    delay_ms: { label: "Delay", hint: "In milliseconds. A node that fails loses this much." },
     compact: null,
   });
   const { prefix, mode, keyspace, delay_ms: delay, clearable } = controls;
   const placement = [controls.partitions, controls.replicas, controls.regions, controls.leader_region];
-  const retention = select(["keep", "compact"], {});
+  const retention = select([["", "Default"], "keep", "compact"], {});
   const consent = planConsent("Accept these effects");
   mode.value = "durable";
 
@@ -117,7 +117,7 @@ async function setPrefix(onChange) {
   }
 
   async function submit() {
-    const compact = !retention.disabled && retention.value === "compact" || undefined;
+    const compact = retention.disabled || !retention.value ? undefined : retention.value === "compact";
     const wanted = { ...read(), prefix: undefined, compact };
     const route = (query) => prefixRoute(prefix.value, query);
     if (!consent.approves(await api.put(route({ dry_run: true }), wanted))) return undefined;
