@@ -27,6 +27,9 @@ PARTITIONS, RECORD_BYTES, PACED_RATE = 12, 1024, 500
 # Twice Martlet's record memory. After these, a run inherits as many unflushed records as it leaves.
 PRIMING_RECORDS = (256 << 20) // RECORD_BYTES
 
+# Martlet serves flushed records from its own memory for a minute.
+RECORD_CACHE_SECONDS = 65
+
 # Kafka works on one request of a connection at a time, so a single producer would hold it back.
 PRODUCERS = 4
 
@@ -140,6 +143,8 @@ class Topic:
         words = [librdkafka("consume"), self.bulk_address, self.name, count, "check.crcs=false"]
         commands = [[*words, f"group.id=bench-{group}", *self.security] for group in range(groups)]
         size = elapsed = cpu = 0
+        if is_cold:
+            time.sleep(RECORD_CACHE_SECONDS)
         while not size or elapsed < seconds:
             if is_cold:
                 evict(self.folders(self.name))
