@@ -160,7 +160,8 @@ def test_every_route_needs_a_login_and_rights(tenants):
     lists = ("topics", "groups", "keyspaces", "subjects", "queues", "flag-sets", "services", "trash")
     allowed = {}
     for method, pattern in operations():
-        if pattern == "/session":
+        # A join's credential is its token; test_init.py covers that.
+        if pattern in ("/session", "/join"):
             continue
         path = pattern[1:].format(
             name=names.get(pattern.split("/")[1], "guarded"),
