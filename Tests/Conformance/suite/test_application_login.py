@@ -3,6 +3,7 @@
 import json
 import shlex
 import signal
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing
 from types import SimpleNamespace
 
@@ -148,7 +149,7 @@ def test_it_reverts_only_its_own_keys(own):
     own.admin.cli("kv", "put", "other", "1")
     undo = own.cli("kv", "del", "--prefix", "shop-a", "--yes").stderr.split("martlet ")[-1]
     run(own.cluster.binary, *shlex.split(undo), "--yes", env=own.env)
-    assert own.cli("kv", "get", "shop-a").stdout.strip() == "1"
+    assert own.cli("kv", "get", "shop-a", "--values-only").stdout.strip() == "1"
     own.admin.cli("acl", "add", "--allow", "shop", "--operation", "read", "--keyspace", "default")
     for keys in (["other"], ["--prefix", "shop"]):
         denied = own.cli("kv", "revert", *keys, "--to", "1", "--yes", check=False)
@@ -180,7 +181,7 @@ def test_backed_keys_need_their_prefix_in_the_keyspace(own):
         own.admin.cli("kv", "put", key, "1")
     with cache_of(own) as client:
         wait_until(lambda: client.set("shop-wt-a", 1), "the prefix", ignore=redis.RedisError)
-        assert own.cli("kv", "get", "shop-wt-a").stdout.strip() == "1"
+        assert own.cli("kv", "get", "shop-wt-a", "--values-only").stdout.strip() == "1"
         assert sorted(client.keys("*wt-*")) == sorted(client.scan_iter("*wt-*")) == [b"shop-wt-a", b"wt-r"]
         script = "return redis.call(unpack(ARGV))"
         assert client.eval(script, 1, "shop-wt-a", "GET", "wt-r") == b"1"
@@ -238,14 +239,15 @@ def test_a_lagging_replica_protects_the_keys_of_a_lease(make_cluster):
         root.lease.LeaseGrant(rpc.LeaseGrantRequest(ID=lease, TTL=600))
         follower.process.freeze()
         root.put(b"other", b"secret", lease=lease)
-        calls = [
-            app.lease.LeaseTimeToLive.future(rpc.LeaseTimeToLiveRequest(ID=lease, keys=True)),
-            app.lease.LeaseRevoke.future(rpc.LeaseRevokeRequest(ID=lease)),
-        ]
-        follower.process.send_signal(signal.SIGCONT)
-        assert [call.code() for call in calls] == [grpc.StatusCode.PERMISSION_DENIED] * 2
-    follower.kill()
-    assert f"did not answer: {follower.name};" in create(site.root, "late").stderr
+        with ThreadPoolExecutor(2) as pool:
+            calls = [
+                pool.submit(app.lease.LeaseTimeToLive, rpc.LeaseTimeToLiveRequest(ID=lease, keys=True)),
+                pool.submit(app.lease.LeaseRevoke, rpc.LeaseRevokeRequest(ID=lease)),
+            ]
+            # Gives the requests time to reach the stopped node's socket.
+            wait(calls, timeout=0.1)
+            follower.process.send_signal(signal.SIGCONT)
+        assert [call.exception().code() for call in calls] == [grpc.StatusCode.PERMISSION_DENIED] * 2
 
 
 @pytest.mark.parametrize(

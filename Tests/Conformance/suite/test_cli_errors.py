@@ -30,6 +30,7 @@ FILES = {
     "diff": "tenants: []",
     "flag apply": '{"flags": {}}',
     "service policy set": '{"dns": true}',
+    "cache import": "REDIS0009\xff" + "\0" * 8,
     "schema register": '"string"',
     "schema check": '"string"',
     "schema import": '{"subject": "a", "version": 1, "id": 1, "schema": "\\"string\\""}',
@@ -118,7 +119,7 @@ def closed_port():
 @pytest.mark.parametrize(("command", "mistake", "words", "fragment"), list(cases()))
 def test_an_error_has_one_style(command, mistake, words, fragment, closed_port, tmp_path):
     if command in FILES:
-        (tmp_path / "file").write_text(FILES[command])
+        (tmp_path / "file").write_text(FILES[command], encoding="latin-1")
     if mistake == "unreachable":
         declared = options(command)
         names = [each for each in declared if each.endswith("endpoints")]
