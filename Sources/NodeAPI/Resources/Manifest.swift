@@ -72,7 +72,7 @@ public struct TenantResource: DeclaredResource, Equatable {
         for user in admins + (userQuotas?.keys.sorted() ?? []) {
             try UserResource.validate(name: user)
         }
-        guard !admins.contains("*") else {
+        guard admins.allSatisfy({ $0 != "*" }) else {
             throw ManifestError("'*' cannot be an admin; name each admin")
         }
         guard admins.count <= ControllerLimits.adminsOfTenantMax else {

@@ -73,7 +73,7 @@ struct CommandPermissions {
             (["consume"], "read", [topic, ("group", .option("--group"))]),
             (["topic create"], "create", [topic]),
             (["topic describe"], "describe", [topic]),
-            (["topic set"], "alter,alter-configs", [topic]),
+            (["topic set"], "alter-configs", [topic]),
             (["topic accept-loss"], "read,alter-configs", [topic]),
             (["topic trim", "topic delete"], "delete", [("topic", .arguments(skipping: 0))]),
             (["group describe", "queue describe"], "describe", [group]),
@@ -149,7 +149,12 @@ struct CommandPermissions {
                     $0.hasPrefix("__") && !readable.contains($0)
                 }
         }
-        guard !needs.isEmpty, !isImpossible else { return nil }
+        // In an ACL, the name `*` that the user has typed would stand for every resource.
+        let isTooWide =
+            !isForAll(line)
+            && (line.arguments + line.options.values.joined()).contains { $0.hasSuffix("*") }
+            && needs.contains { $0.resources.contains { $0.name == "*" } }
+        guard !needs.isEmpty, !isImpossible, !isTooWide else { return nil }
         let subjects: String = needs.map(\.subject).joined(separator: ", and ")
         let grants: String = needs.map { $0.command(for: denial) }.joined(separator: " && ")
         return CLIError(
@@ -157,6 +162,11 @@ struct CommandPermissions {
             cause: "the command needs \(subjects); \(error.cause)",
             fix: "an admin can grant it: \(grants); a deny rule wins: \(denial.listCommand)"
         )
+    }
+
+    /// Whether the command needs its rights on all resources, whatever its arguments.
+    private static func isForAll(_ line: ParsedCommandLine) -> Bool {
+        if case .fixed? = table[line.path]?.resources.first?.source { true } else { false }
     }
 
     /// The table's entry, unless the command line or the node's message calls for another.
@@ -190,6 +200,9 @@ struct CommandPermissions {
             if changes.contains(where: { line.options[$0] != nil }) {
                 return [.init("alter-configs", on: [("subject", first)])]
             }
+        case "topic set"
+        where line.options["--partitions"] != nil || line.options["--replicas"] != nil:
+            return [.init("alter,alter-configs", on: [("topic", first)])]
         case "queue settings" where line.arguments.count > 1:
             let topics = line.arguments.compactMap {
                 $0.wholeMatch(of: /errors\.deadletterqueue\.topic\.name=(.+)/)?.1

@@ -168,6 +168,22 @@ def test_the_grant_for_keys_covers_no_others(site, name, words, text):
     assert user.cli("kv", "get", "secret", check=False).returncode == 77
 
 
+@pytest.mark.parametrize(
+    "words",
+    [
+        ["cache", "delete", "*"],
+        ["consume", "*"],
+        ["topic", "delete", "*", "--yes"],
+        ["kv", "put", "a*", "v"],
+        ["kv", "put", "s\nx", "v"],
+    ],
+)
+def test_no_grant_is_printed_that_would_cover_more_than_the_name(site, name, words):
+    site.create_tenant(name)
+    denied = site.create_user(f"{name}/bob").cli(*words, check=False)
+    assert denied.returncode != 0 and "acl add" not in denied.stderr, denied.stderr
+
+
 @pytest.mark.long
 def test_every_denied_command_prints_a_grant_that_lifts_it(site, tmp_path):
     site.root.cli("topic", "create", "a")

@@ -144,6 +144,7 @@ def test_the_manual(kube):
     )
     assert "martlet-0" in kube.run("kcat", "-L", "-b", f"{development}:9092").stdout
     available = Release(kube, "martlet")
+    available.ca_source = "ca", "client-ca.pem"
     available.wait_healthy(5)
     with available.traffic():
         manual.run("Kustomize", slice(6, None))

@@ -222,6 +222,25 @@ def test_a_refused_join_leaves_the_token_unused(site):
     fails(site.join(4, token, check=False), 77, "used up")
 
 
+def test_a_used_token_does_not_add_its_machine_again(site):
+    site.set_up(1, "init")
+    site.start(1)
+    token = site.token()
+    site.join(2, token)
+    shown = site.admin("cluster", "status", "-o", "json", check=False).stdout
+    (added,) = [node["id"] for node in json.loads(shown) if node["name"] != "n1"]
+    site.admin("cluster", "remove", added, "--yes")
+    fails(site.join(2, token, check=False), 77, "used up")
+
+
+def test_a_loopback_address_cannot_join_a_cluster_on_a_network(site):
+    site.network.run("ip", "address", "add", "10.0.0.1/32", "dev", "lo")
+    files = ["--config", site.folder / "1/martlet.yaml", "--data-dir", site.folder / "1/data"]
+    site.martlet("init", "--name", "n1", "--host", "10.0.0.1", "--no-service", *files)
+    site.start(1)
+    fails(site.join(2, site.token(), host="10.0.0.1", check=False), 1, "cannot reach the loopback address")
+
+
 @pytest.mark.long
 @pytest.mark.parametrize(
     "page", [("recovery", "Replace a node"), ("encryption", "Encrypt an existing cluster")]

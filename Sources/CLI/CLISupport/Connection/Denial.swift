@@ -44,6 +44,8 @@ extension Denial {
         }
 
         /// The narrowest rule for ranges of keys, whose ends are as in etcd's requests.
+        ///
+        /// It has no resources if only a wider rule could be written.
         package init(
             _ operations: String,
             onKeys ranges: [(key: ByteSlice, end: ByteSlice)],
@@ -53,20 +55,23 @@ extension Denial {
             let prefixes = Set(ranges.map { Self.prefix(covering: $0.key.array, $0.end.array) })
             self.operations = operations
             isForKeys = !prefixes.contains("")
-            let names = isForKeys ? prefixes.sorted().map { "\(keyspace):\($0)" } : [keyspace]
-            resources = names.map { ("keyspace", $0) }
+            let names =
+                isForKeys
+                ? prefixes.compactMap(\.self).sorted().map { "\(keyspace):\($0)" } : [keyspace]
+            resources = prefixes.contains(nil) ? [] : names.map { ("keyspace", $0) }
         }
 
-        /// It ends before the first character that cannot be printed in a command.
-        private static func prefix(covering key: [UInt8], _ end: [UInt8]) -> String {
+        /// Nil if it has a character that cannot be printed in a command, or that an ACL's prefix rejects.
+        private static func prefix(covering key: [UInt8], _ end: [UInt8]) -> String? {
             var count = end.isEmpty ? key.count : zip(key, end).prefix { $0 == $1 }.count
             if end.count == count + 1, key.count > count, Int(key[count]) + 1 == Int(end[count]) {
                 count += 1
             }
-            let scalars = String(decoding: key.prefix(count), as: UTF8.self).unicodeScalars.prefix {
-                $0 != "\u{fffd}" && ![.control, .format].contains($0.properties.generalCategory)
+            let text = String(validating: key.prefix(count), as: UTF8.self)
+            let isUsable = text?.unicodeScalars.allSatisfy {
+                $0 != "*" && ![.control, .format].contains($0.properties.generalCategory)
             }
-            return String(String.UnicodeScalarView(scalars))
+            return isUsable == true ? text : nil
         }
     }
 }

@@ -83,7 +83,9 @@ extension APIError {
         switch error.code {
         case .noPermission, .loginRequired:
             self.init(.forbidden, "permission denied: \(error.message.lowercased())")
-        case .unavailable: self.init(.unavailable, error.message)
+        case .unavailable:
+            let isRefusal = [.noLease, .noMembers, .noOwner].contains(error)
+            self.init(.unavailable, error.message, outcome: isRefusal ? .notExecuted : nil)
         case .wrongType, .outOfMemory: self.init(.conflict, error.message)
         case nil: self.init(.invalidRequest, error.message)
         }

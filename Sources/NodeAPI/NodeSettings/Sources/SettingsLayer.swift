@@ -58,7 +58,7 @@ struct SettingsLayer {
             throw Address.hasCredentials(in: value.label)
         }
         // Shorter text is no key or token.
-        if value.text.utf8.count >= 16, setting.name.contains(/(key|token|secret)-file$/) {
+        if value.text.utf8.count >= 16, setting.name.contains(/(key|token|secret|password)-file$/) {
             try TextFile.checkSecretPath(value.text, of: value.label)
         }
         guard setting.arity != .list, let earlier = values[setting]?.first else {

@@ -5,7 +5,7 @@ internal import MartletSystemEnvironment
 
 /// Rebalances the node's memory pools by its resident size, at each tick of the home shard.
 final class MemoryRegulator {
-    /// Half a second between purges, and between counts of the metadata, which visit every user.
+    /// Half a second between counts of the metadata, which visit every user.
     private static let slowTicks = 10
 
     private let pools: MemoryPools
@@ -33,11 +33,12 @@ final class MemoryRegulator {
         for (charge, bytesMax, trim) in caches {
             charge.set(trim(charge.pool.limit(upTo: bytesMax, held: charge.byteCount)))
         }
-        tickCount += 1
-        guard tickCount % Self.slowTicks == 0 else { return }
+        // A burst of large replies frees tens of megabytes, which the allocator would keep for a second.
         if pools.isShort(residentBytes: residentBytes) {
             _ = workers.submit(.fresh) { ResidentMemory.purge() }
         }
+        tickCount += 1
+        guard tickCount % Self.slowTicks == 0 else { return }
         if metadataVersion != shard.metadataVersion, let image = shard.metadata {
             metadataVersion = shard.metadataVersion
             metadata.set(MetadataMemory.stateBytes(in: image, on: shard.node))

@@ -109,8 +109,13 @@ struct JoinRoutes: APIRoutes {
             if changed != record { try await Self.store(changed, replacing: record, with: client) }
         }
         let url = Address.secureScheme + peer.description
+        let peers = image.members.flatMap(\.peerURLs).filter { $0 != url }
+            .map { Address.authority($0[...]) }
+        guard !peer.isLoopback || peers.allSatisfy({ Address($0)?.isLoopback == true }) else {
+            throw APIError(.conflict, "the other nodes cannot reach the loopback address \(peer)")
+        }
         if try !Self.isAdded(body.name, at: url, in: image) {
-            try await update { try $0.reserved(for: body.claim, at: now) }
+            try await update { try $0.retiring(body.claim).reserved(for: body.claim, at: now) }
             // The member is a learner in each group until it has caught up, so it costs no quorum.
             do {
                 try await client.cluster().call(MemberAddRequest(peerURLs: [url]))
@@ -129,8 +134,7 @@ struct JoinRoutes: APIRoutes {
             peerKey: peerCA.key,
             clientCa: clientCA.bundle,
             clientKey: clientCA.key,
-            peers: image.members.flatMap(\.peerURLs).filter { $0 != url }
-                .map { Address.authority($0[...]) }
+            peers: peers
         )
     }
 

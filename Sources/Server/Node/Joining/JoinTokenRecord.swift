@@ -5,7 +5,8 @@ internal import MartletOperations
 
 /// What the cluster keeps of a join token, in an internal cluster setting.
 ///
-/// The value is `SECRET_HASH EXPIRY_MS USES CLAIM_HASH…`, where `?` follows a claim whose use is only reserved.
+/// The value is `SECRET_HASH EXPIRY_MS USES CLAIM_HASH…`, where `?` follows a claim whose use is only reserved,
+/// and `!` one whose member has been removed.
 struct JoinTokenRecord: Sendable, Equatable {
     /// Tokens share the limit on the number of cluster settings.
     static let countMax = 16
@@ -79,6 +80,14 @@ struct JoinTokenRecord: Sendable, Equatable {
         let (used, held) = Self.entries(for: claim)
         var record = try reserved(for: claim, at: now)
         record.claims = record.claims.map { $0 == held ? used : $0 }
+        return record
+    }
+
+    /// The record in which that machine's earlier use still counts, but cannot be repeated.
+    func retiring(_ claim: String) -> JoinTokenRecord {
+        let used = Self.entries(for: claim).used
+        var record = self
+        record.claims = claims.map { $0 == used ? used + "!" : $0 }
         return record
     }
 

@@ -17,6 +17,8 @@ class Release:
     def __init__(self, kube, namespace, name="martlet"):
         self.kube, self.namespace, self.name = kube, namespace, name
         self.host = f"{name}.{namespace}.svc.cluster.local"
+        # The suffix of the Secret that has the clients' CA, and its key.
+        self.ca_source = "tls", "ca.crt"
 
     def helm(self, verb, *settings, flags=(), wait=True, **options):
         """`helm install` or `helm upgrade`, with a `--set` for each setting."""
@@ -64,7 +66,8 @@ class Release:
     def login(self):
         """The CA file, and the admin's name and password."""
         ca = self.kube.folder / f"{self.namespace}-{self.name}-ca.crt"
-        ca.write_text(self.kube.secret(f"{self.name}-tls", self.namespace)["ca.crt"])
+        secret, key = self.ca_source
+        ca.write_text(self.kube.secret(f"{self.name}-{secret}", self.namespace)[key])
         admin = self.kube.secret(f"{self.name}-admin", self.namespace)
         return ca, admin["username"], admin["password"]
 
