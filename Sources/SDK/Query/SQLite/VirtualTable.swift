@@ -43,7 +43,9 @@ struct ScanPlan {
     /// The constraints whose values the cursor gets.
     var constraints: [Constraint] = []
 
-    /// Equalities, or bounds of one expression. Their values follow those of the constraints.
+    /// Equalities, or bounds of one expression.
+    ///
+    /// Their values follow those of the constraints.
     var lookups: [Lookup] = []
 
     /// A bit for each column that the query uses.
