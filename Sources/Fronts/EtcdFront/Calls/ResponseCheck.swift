@@ -9,6 +9,9 @@ struct ResponseCheck: Sendable {
     private let latest: LatestKeyspace
     private let limit: Int
 
+    /// The limit that an error names; a larger response runs only while the node has memory to spare.
+    private let assuredBytes: Int
+
     /// The bytes to reserve, if they were found without `run`.
     let knownByteCount: Int?
 
@@ -22,6 +25,7 @@ struct ResponseCheck: Sendable {
         self.request = request
         self.login = login
         self.limit = min(limit, machine.responseMemory.reservedBytesMax)
+        assuredBytes = min(self.limit, machine.responseMemory.assuredBytes)
         knownByteCount = byteCount ?? .max <= self.limit ? byteCount : nil
         latest = machine.latest(admits: false)
     }
@@ -35,7 +39,7 @@ struct ResponseCheck: Sendable {
             var byteCount = try keyspace.returnedBytesMax(of: request)
             if byteCount > limit { byteCount = try keyspace.returnedBytes(of: request) }
             guard byteCount > limit else { return .success(byteCount) }
-            return .failure(ErrorMapping.responseTooLarge(byteCount, limit: limit))
+            return .failure(ErrorMapping.responseTooLarge(byteCount, limit: assuredBytes))
         } catch {
             return .failure(ErrorMapping.status(of: error))
         }
