@@ -193,11 +193,15 @@ public struct CachePrefixResource: DeclaredResource, Equatable {
         if let problem { throw ManifestError("cache prefix '\(name)': \(problem)") }
     }
 
-    /// Checks a tenant's whole list.
-    static func validate(_ all: [CachePrefixResource]) throws(ManifestError) {
+    static func requireRoom(for all: [CachePrefixResource]) throws(ManifestError) {
         guard all.count(where: { !$0.name.isEmpty }) <= countMax else {
             throw ManifestError("a tenant can have at most \(countMax) cache prefixes")
         }
+    }
+
+    /// Checks a tenant's whole list.
+    static func validate(_ all: [CachePrefixResource]) throws(ManifestError) {
+        try requireRoom(for: all)
         for (index, each) in all.enumerated() {
             try each.validate()
             if all[..<index].contains(where: { $0.name.utf8.elementsEqual(each.name.utf8) }) {

@@ -54,7 +54,7 @@ public struct TenantPlanner {
         planner.planUserQuotas()
         try planner.planUsers()
         planner.planKeyspaces()
-        planner.planCachePrefixes()
+        try planner.planCachePrefixes()
         try planner.planTopics()
         planner.planACLs()
         return planner.changes + (prune ? planner.deletions : [])
@@ -169,7 +169,7 @@ public struct TenantPlanner {
         }
     }
 
-    private mutating func planCachePrefixes() {
+    private mutating func planCachePrefixes() throws(ManifestError) {
         guard let prefixes = desired.cachePrefixes else { return }
         var existing = Dictionary(
             uniqueKeysWithValues: (current.cachePrefixes ?? []).map { (ExactName($0.name), $0) }
@@ -185,6 +185,8 @@ public struct TenantPlanner {
             if !new.mode.hasKeyspace { shown.keyspace = nil }
             add(.cachePrefix, new.name, from: old, to: shown, .setCachePrefix(new))
         }
+        // Pruning comes last, so it makes no room.
+        try CachePrefixResource.requireRoom(for: prefixes + Array(existing.values))
         // The empty prefix has no enclosing one to take its keys, so it stays.
         let kept = prefixes + [existing.removeValue(forKey: ExactName(""))].compactMap(\.self)
         // `add` reverses these, so outer prefixes go first, and each key moves once.

@@ -156,6 +156,25 @@ def test_a_file_that_cannot_be_applied_changes_nothing(tenants, martlet):
         ("  - name: newer\n    keyspaces: [{name: b, regions: [eu west]}]\n", 64, "invalid regions"),
     ]:
         assert message in martlet("diff", first + rest, code=code)
+    acl = "acls: [{allow: %s, operations: [read], topic: %s}]"
+    two_partitions = "cache-prefixes: [{prefix: a, mode: durable, partitions: 2}]"
+    for tenant, message in [
+        ("newer, admins: [untouched/a]", "belongs to tenant untouched"),
+        ("newer, user-quotas: {untouched/a: {request-rate: 5}}", "belongs to tenant untouched"),
+        ("newer, " + acl % ("untouched/a", "t"), "belongs to tenant untouched"),
+        ("newer, " + acl % ("a", "untouched/t"), "belongs to tenant untouched"),
+        ("newer, cache-prefixes: [{prefix: a, mode: durable, regions: [nowhere]}]", "nowhere"),
+        ("newer, cache-prefixes: [{prefix: '', mode: durable, regions: [nowhere]}]", "nowhere"),
+        ("newer, keyspaces: [{name: a, regions: [nowhere]}]", "nowhere"),
+        ("newer, topics: [{name: a.b}, {name: a_b}]", "collides with topic 'a.b'"),
+        ("default, topics: [{name: a.b}, {name: a_b}]", "collides with topic 'a.b'"),
+        ("newer, topics: [{name: __consumer_offsets}]", "is reserved"),
+        ("newer, quotas: {partitions: 1}, topics: [{name: a, partitions: 1}, {name: b}]", "create topic b"),
+        ("newer, quotas: {keyspaces: 2}, keyspaces: [{name: a}, {name: b}]", "create keyspace b"),
+        ("newer, quotas: {keyspaces: 2}, " + two_partitions, "create cache-prefix a"),
+    ]:
+        for command in ("diff", "apply"):
+            assert message in martlet(command, first + f"  - {{name: {tenant}}}\n", code=1), tenant
     assert "only a cluster admin" in martlet("apply", first, account=admin, code=77)
     root = AdminAPI.of(tenants.root)
     assert root.status("GET", "tenants/untouched") == 404 and root.get("tenants/strict")["keyspaces"] == 1

@@ -1,5 +1,6 @@
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletController
 internal import MartletCryptography
 internal import MartletModel
 internal import MartletOperations
@@ -7,8 +8,8 @@ internal import MartletResources
 
 /// Declarative management, which `martlet apply` and `martlet diff` use.
 ///
-/// The whole manifest is planned and checked before the first change. The changes are then separate
-/// calls, so a failure leaves the earlier ones in place, and applying again continues from there.
+/// The whole manifest is planned, checked and rehearsed before the first change. The changes are then
+/// separate calls, so a failure leaves the earlier ones in place, and applying again continues from there.
 enum ApplyRoutes {
     static func add(to table: inout RouteTable, cache: (any CachePrefixService)?) {
         ExportRoutes.add(to: &table, cache: cache)
@@ -32,6 +33,8 @@ enum ApplyRoutes {
                 try await tenant.addLosses(to: &changes)
                 plans.append((tenant, changes))
             }
+            var image: MetadataImage = await caller.node.metadata() ?? caller.metadata
+            for (tenant, planned) in plans { image = try await tenant.rehearse(planned, on: image) }
             let changes = plans.flatMap(\.changes).map(\.change)
             let digest = HashAlgorithm.sha256.digest(of: ByteSlice(Array(try JSON.encode(changes))))
             let planID = Cursor.text(of: digest[0..<12])
@@ -72,7 +75,7 @@ enum ApplyRoutes {
 extension APIError {
     init(_ error: any Error, in change: Change) {
         self.init(error)
-        let subject = change.kind == .tenant ? "" : "\(change.kind) \(change.name) of "
+        let subject = change.kind == .tenant ? "" : "\(change.kind.rawValue) \(change.name) of "
         message = "cannot \(change.action) \(subject)tenant \(change.tenant): \(message)"
     }
 }

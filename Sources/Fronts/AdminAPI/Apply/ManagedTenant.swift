@@ -66,11 +66,10 @@ struct ManagedTenant {
         if let problem = problems.first { throw APIError(.invalidRequest, problem) }
     }
 
-    /// Checks new ACLs, placements and the caller's admin role, and validates the changes of topics and cache prefixes.
+    /// Checks new ACLs and the caller's admin role, and validates the changes of topics and cache prefixes.
     func check(_ changes: [PlannedChange]) async throws {
         let image = await caller.node.metadata() ?? caller.metadata
         var role = AdminRoleCheck(for: caller, in: image)
-        var placement = PlacementCheck(for: caller, in: image)
         for planned in changes {
             if case .addACL(let rule) = planned.operation, let problem = ACLBinding(rule)?.problem {
                 throw APIError(
@@ -78,11 +77,7 @@ struct ManagedTenant {
                     in: planned.change
                 )
             }
-            if let problem = userProblem(in: planned, image) {
-                throw APIError(.invalidRequest, problem)
-            }
             try role.check(planned)
-            try placement.check(planned)
         }
         // A dry run sees the tenant's present quotas and regions, not those of this plan.
         let changesLimits = changes.contains {
@@ -90,14 +85,13 @@ struct ManagedTenant {
         }
         try await checkCachePrefixes(in: changes, image, ignoresLimits: changesLimits)
         let topics = changes.filter { $0.change.kind == .topic && $0.change.action != .delete }
-        guard !topics.isEmpty else { return }
-        // A tenant that does not exist yet has its topics checked in the caller's.
+        // Only the rehearsal can check the topics of a tenant that does not exist yet.
         let isNew = changes.contains { $0.change.kind == .tenant && $0.change.action == .create }
-        let client = try await caller.client(forTopicsOf: isNew ? nil : name)
+        guard !topics.isEmpty, !isNew else { return }
+        let client = try await caller.client(forTopicsOf: name)
         for planned in topics {
             do {
-                if case .createTopic(var topic) = planned.operation {
-                    if isNew { topic.name = "dry-run-\(UInt64.random(in: 0...UInt64.max).hex)" }
+                if case .createTopic(let topic) = planned.operation {
                     try await client.create(topic, isDryRun: true)
                 } else if case .updateTopic(let update) = planned.operation {
                     try await client.update(update, isDryRun: true)
@@ -115,25 +109,25 @@ struct ManagedTenant {
         }
     }
 
-    /// Why the change would be rejected for a user that it names.
-    private func userProblem(in planned: PlannedChange, _ image: MetadataImage) -> String? {
-        let users: [String]
-        switch planned.operation {
-        case .createTenant(let tenant): users = tenant.admins ?? []
-        case .updateTenant(let update): users = update.admins ?? []
-        case .setQuotas(_, let user?): users = [user]
-        case .addACL(let rule): users = [rule.user]
-        case .setPassword(let user, isNew: true) where user.name.contains(":"):
-            return
-                "invalid user name '\(Redaction.user(user.name))': a colon ends the name in a login"
-        default: return nil
+    /// Makes the changes on a copy of the metadata, and returns that for the next tenant's plan.
+    func rehearse(_ changes: [PlannedChange], on image: MetadataImage) async throws -> MetadataImage
+    {
+        let rehearsal = Rehearsal(of: name, for: caller, on: image)
+        // The copy lacks a tenant whose creation must first purge the trash.
+        for planned in changes where planned.change.kind == .tenant || rehearsal.hasTenant {
+            do {
+                switch planned.operation {
+                case .setCachePrefix(let wanted):
+                    try await rehearsal.setPrefix(wanted, isNew: planned.change.action == .create)
+                case .setPassword(_, isNew: true):
+                    try await rehearsal.createUser(prefix + planned.change.name)
+                default: try await execute(planned, with: rehearsal)
+                }
+            } catch {
+                throw APIError(error, in: planned.change)
+            }
         }
-        // Others must not learn which tenants exist.
-        guard caller.permissions.isClusterAdmin else { return nil }
-        let other = users.compactMap { TenantName.split($0)?.tenant }.first {
-            $0 != name && image.tenancy[name: $0]?.isDefault == false
-        }
-        return other.map { "a user belongs to tenant \($0), not to \(name); remove the prefix" }
+        return rehearsal.image
     }
 
     private func checkCachePrefixes(
@@ -236,31 +230,41 @@ struct ManagedTenant {
     }
 
     func apply(_ planned: PlannedChange) async throws {
-        let (client, stored) = (caller.client, prefix + planned.change.name)
         switch planned.operation {
-        case .createTopic(let topic): try await caller.client(forTopicsOf: name).create(topic)
-        case .updateTopic(let update): try await caller.client(forTopicsOf: name).update(update)
-        case .deleteTopic:
-            try await caller.client(forTopicsOf: name).perform(
-                DeleteTopic(ByteSlice(planned.change.name))
-            )
-        case .createTenant(let tenant): try await client.create(tenant, named: name)
-        case .updateTenant(let update): try await client.update(update, named: name)
-        case .setQuotas(let quotas, let user):
-            _ = try await client.update(quotas: quotas, tenant: name, user: user)
-        case .createKeyspace(let keyspace):
-            try await client.perform(CreateKeyspace(stored, policy: keyspace.policy))
-        case .updateKeyspace(let keyspace): try await client.update(keyspace, named: stored)
-        case .dropKeyspace: try await client.perform(DropKeyspaceRequest(name: stored))
         case .setCachePrefix(let wanted): try await changePrefix(to: wanted, as: planned)
         case .removeCachePrefix: try await changePrefix(to: nil, as: planned)
         case .setPassword(let user, let isNew):
+            let stored: String = prefix + planned.change.name
             try await caller.setUser(stored, password: user.password ?? "", isNew: isNew)
-        case .deleteUser: try await client.perform(DeleteUserRequest(name: stored))
+        default:
+            let isTopic = planned.change.kind == .topic
+            let client: NodeClient = try await caller.client(forTopicsOf: isTopic ? name : nil)
+            try await execute(planned, with: client)
+        }
+    }
+
+    /// Runs the operations that applying and rehearsing share, which are all but prefixes and passwords.
+    private func execute(_ planned: PlannedChange, with client: some OperationExecutor) async throws
+    {
+        let stored: String = prefix + planned.change.name
+        switch planned.operation {
+        case .createTopic(let topic): try await client.create(topic)
+        case .updateTopic(let update): try await client.update(update)
+        case .deleteTopic: try await client.execute(DeleteTopic(ByteSlice(planned.change.name)))
+        case .createTenant(let tenant): try await client.create(tenant, named: name)
+        case .updateTenant(let update): try await client.update(update, named: name)
+        case .setQuotas(let quotas, let user):
+            try await client.execute(SetQuotasRequest(changing: quotas, tenant: name, user: user))
+        case .createKeyspace(let keyspace):
+            try await client.execute(CreateKeyspace(stored, policy: keyspace.policy))
+        case .updateKeyspace(let keyspace): try await client.update(keyspace, named: stored)
+        case .dropKeyspace: try await client.execute(DropKeyspaceRequest(name: stored))
+        case .deleteUser: try await client.execute(DeleteUserRequest(name: stored))
         case .addACL(let acl):
-            try await client.perform(AddACLsRequest(tenant: name, acls: [acl.message]))
+            try await client.execute(AddACLsRequest(tenant: name, acls: [acl.message]))
         case .removeACL(let acl):
-            try await client.perform(RemoveACLsRequest(tenant: name, acls: [acl.message]))
+            try await client.execute(RemoveACLsRequest(tenant: name, acls: [acl.message]))
+        case .setCachePrefix, .removeCachePrefix, .setPassword: break
         }
     }
 

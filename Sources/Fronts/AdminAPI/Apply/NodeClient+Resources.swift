@@ -4,8 +4,41 @@ internal import MartletModel
 internal import MartletOperations
 internal import MartletResources
 
+/// Runs operations on the cluster, or in a ``Rehearsal``.
+protocol OperationExecutor {
+    func execute<Operation: AdminOperation>(_ operation: Operation) async throws
+}
+
+extension NodeClient: OperationExecutor {
+    func execute<Operation: AdminOperation>(_ operation: Operation) async throws {
+        _ = try await perform(operation)
+    }
+
+    /// Sets the given quotas of a tenant or of one of its users, and removes those that are nil.
+    func update(
+        quotas: [String: UInt64?],
+        tenant: String,
+        user: String?
+    ) async throws -> TenantSummary {
+        try await perform(SetQuotasRequest(changing: quotas, tenant: tenant, user: user))
+    }
+}
+
+extension SetQuotasRequest {
+    /// Nil removes a quota.
+    init(changing quotas: [String: UInt64?], tenant: String, user: String?) {
+        let removed = quotas.filter { $0.value == nil }.keys.sorted()
+        self.init(
+            tenant: tenant,
+            user: user ?? "",
+            limits: quotas.compactMapValues(\.self).limits,
+            removed: removed
+        )
+    }
+}
+
 // Translations of the API's resources into operations, for the routes and for `apply`.
-extension NodeClient {
+extension OperationExecutor {
     func create(_ topic: TopicResource, isDryRun: Bool = false) async throws {
         var operation = CreateTopic(ByteSlice(topic.name))
         operation.partitions = topic.partitions.map { Int($0) }
@@ -14,7 +47,7 @@ extension NodeClient {
             ($0.key, $0.value)
         }
         operation.isDryRun = isDryRun
-        try await perform(operation)
+        try await execute(operation)
     }
 
     func update(_ topic: TopicUpdate, isDryRun: Bool = false) async throws {
@@ -24,31 +57,14 @@ extension NodeClient {
         let edits = topic.settings.sorted { $0.key < $1.key }.map {
             (name: $0.key, operation: $0.value.map(SettingEdit.set) ?? SettingEdit.delete)
         }
-        if !edits.isEmpty { try await perform(ConfigureTopic(name, edits, isDryRun: isDryRun)) }
+        if !edits.isEmpty { try await execute(ConfigureTopic(name, edits, isDryRun: isDryRun)) }
         if let count = topic.partitions {
-            try await perform(GrowTopic(name, to: Int(count), isDryRun: isDryRun))
+            try await execute(GrowTopic(name, to: Int(count), isDryRun: isDryRun))
         }
     }
 
-    /// Sets the given quotas of a tenant or of one of its users, and removes those that are nil.
-    func update(
-        quotas: [String: UInt64?],
-        tenant: String,
-        user: String?
-    ) async throws -> TenantSummary {
-        let removed = quotas.filter { $0.value == nil }.keys.sorted()
-        return try await perform(
-            SetQuotasRequest(
-                tenant: tenant,
-                user: user ?? "",
-                limits: quotas.compactMapValues(\.self).limits,
-                removed: removed
-            )
-        )
-    }
-
     func create(_ tenant: TenantResource, named name: String) async throws {
-        try await perform(
+        try await execute(
             CreateTenantRequest(
                 name: name,
                 admins: tenant.admins ?? [],
@@ -61,21 +77,21 @@ extension NodeClient {
     func update(_ tenant: TenantUpdate, named name: String, isDryRun: Bool = false) async throws {
         let lists = UpdateTenantRequest(name, admins: tenant.admins, regions: tenant.regions)
         if isDryRun {
-            try await perform(DryRun(lists))
+            try await execute(DryRun(lists))
         } else if tenant.admins != nil || tenant.regions != nil {
-            try await perform(lists)
+            try await execute(lists)
         }
         guard let isSuspended = tenant.suspended else { return }
         let suspension = SuspendTenantRequest(name: name, isSuspended: isSuspended)
         if !isDryRun {
-            try await perform(suspension)
+            try await execute(suspension)
         } else if isSuspended {
-            try await perform(DryRun(suspension))
+            try await execute(DryRun(suspension))
         }
     }
 
     func update(_ keyspace: KeyspaceResource, named name: String) async throws {
-        try await perform(
+        try await execute(
             SetKeyspacePolicyRequest(
                 name: name,
                 policy: keyspace.policy ?? KeyspacePolicy(),

@@ -35,15 +35,38 @@ public struct NodeClient: Sendable {
                 from: caller.host,
                 topics: topics
             ) { result in
-                reply(
-                    result.mapError { error -> any Error in
-                        if let rejection = error.rejection { return rejection }
-                        guard isOfTopics else { return ClientError(error) }
-                        return KafkaClientError.refused(error.kafka.code, error.kafka.message)
-                    }
-                )
+                reply(result.mapError { Self.failure($0, isOfTopics: isOfTopics) })
             }
         }
+    }
+
+    /// Fails as ``perform(_:)`` would if `image` were the metadata, or returns the image after the operation.
+    ///
+    /// It commits nothing, and asks no other node. The image stays as it is if the operation must first
+    /// purge the trash.
+    public func rehearse<Operation: AdminOperation>(
+        _ operation: Operation,
+        on image: MetadataImage
+    ) async throws -> MetadataImage {
+        let isOfTopics = operation is any TopicOperation
+        return try await node.onHomeShard { home, reply in
+            let topics = isOfTopics ? home.streams.topicHost(for: caller) : nil
+            if isOfTopics, topics == nil { return reply(.failure(KafkaClientError.loginRequired)) }
+            let result = home.front(AdministrationFront.self).rehearse(
+                operation,
+                on: image,
+                as: caller.identity,
+                from: caller.host,
+                topics: topics
+            )
+            reply(result.mapError { Self.failure($0, isOfTopics: isOfTopics) })
+        }
+    }
+
+    private static func failure(_ error: OperationError, isOfTopics: Bool) -> any Error {
+        if let rejection = error.rejection { return rejection }
+        guard isOfTopics else { return ClientError(error) }
+        return KafkaClientError.refused(error.kafka.code, error.kafka.message)
     }
 
     /// The operations on one of the caller's keyspaces, wherever its replicas are; nil selects the default.

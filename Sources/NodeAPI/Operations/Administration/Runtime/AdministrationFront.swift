@@ -20,7 +20,10 @@ public final class AdministrationFront: ProtocolFront {
         var environment: FrontContext { front.context }
 
         func authority() throws -> CallAuthority {
-            let tenancy = environment.shard.metadata?.tenancy ?? Tenancy()
+            try authority(under: environment.shard.metadata?.tenancy ?? Tenancy())
+        }
+
+        func authority(under tenancy: Tenancy) throws -> CallAuthority {
             if tenancy.requiresAuthentication || identity.has(.fullAccess) || topics != nil {
                 return CallAuthority(Permissions(of: identity, from: host, in: tenancy), host: host)
             }
@@ -90,19 +93,7 @@ public final class AdministrationFront: ProtocolFront {
         {
             return completion(.failure(OperationError(rejection)))
         }
-        let trail = AuditTrail(
-            identity,
-            host: host,
-            api: topics == nil ? .etcd : .kafka,
-            action: operation.action
-        )
-        let runner = Runner(
-            front: self,
-            identity: identity,
-            host: host,
-            trail: trail,
-            topics: topics
-        )
+        let runner = makeRunner(for: operation.action, as: identity, from: host, topics: topics)
         // The default keyspace's users decide who administers a cluster without required authentication.
         let needsUsers =
             context.shard.metadata?.tenancy.requiresAuthentication != true && topics == nil
@@ -118,6 +109,51 @@ public final class AdministrationFront: ProtocolFront {
                 completion(result)
             }
         }
+    }
+
+    /// Plans an operation on `image`, and returns that with its record applied; only a denial is audited.
+    func rehearse<Operation: AdminOperation>(
+        _ operation: Operation,
+        on image: MetadataImage,
+        as identity: Identity,
+        from host: String,
+        topics: (any TopicHost)?
+    ) -> Result<MetadataImage, OperationError> {
+        let runner = makeRunner(for: operation.action, as: identity, from: host, topics: topics)
+        do {
+            let authority: CallAuthority = try runner.authority(under: image.tenancy)
+            var topicHost: (any TopicHost)?
+            if let topics { topicHost = RehearsalTopicHost(host: topics, image: image) }
+            let planning = OperationContext(image, authority, context, topics: topicHost)
+            guard let record = try operation.plan(in: planning).record else {
+                return .success(image)
+            }
+            try planning.preview(record)
+            var controller = Controller(image: image)
+            _ = controller.apply(image.addingCapacities(to: record))
+            return .success(controller.image)
+        } catch {
+            let failure = OperationError(thrown: error)
+            if let resource = failure.deniedResource {
+                runner.trail.record([resource], .denied, on: context)
+            }
+            return .failure(failure)
+        }
+    }
+
+    private func makeRunner(
+        for action: String,
+        as identity: Identity,
+        from host: String,
+        topics: (any TopicHost)?
+    ) -> Runner {
+        let trail = AuditTrail(
+            identity,
+            host: host,
+            api: topics == nil ? .etcd : .kafka,
+            action: action
+        )
+        return Runner(front: self, identity: identity, host: host, trail: trail, topics: topics)
     }
 
     private func refresh(

@@ -35,6 +35,45 @@ extension TopicHost {
     }
 }
 
+/// A node's topic host that looks for collisions in a copy of the metadata.
+struct RehearsalTopicHost: TopicHost {
+    let host: any TopicHost
+    let image: MetadataImage
+
+    var tiering: TieringSettings? { host.tiering }
+
+    func collision(with storedName: ByteSlice) -> String? {
+        let name: String = storedName.text
+        guard image.topic(named: name) == nil, let tenant = image.tenancy.owner(of: name) else {
+            return nil
+        }
+        return image.topicName(collidingWith: TenantName.localName(of: name), in: tenant)
+    }
+
+    func checkImports(
+        endedBy records: [ClusterRecord?],
+        completion: @escaping ([AdminError?]) -> Void
+    ) {
+        host.checkImports(endedBy: records, completion: completion)
+    }
+}
+
+extension MetadataImage {
+    /// The stored name of a topic that differs from the local `name` only in periods and underscores.
+    func topicName(collidingWith name: String, in tenant: TenantRecord) -> String? {
+        func folded(_ byte: UInt8) -> UInt8 { byte == UInt8(ascii: ".") ? UInt8(ascii: "_") : byte }
+        guard name.utf8.contains(where: { folded($0) == UInt8(ascii: "_") }) else { return nil }
+        for topic in topics(of: tenant) {
+            let other: String = TenantName.localName(of: topic.name)
+            if other != name, other.utf8.elementsEqual(name.utf8, by: { folded($0) == folded($1) })
+            {
+                return topic.name
+            }
+        }
+        return nil
+    }
+}
+
 extension AdminError {
     init(topic name: String, collidesWith other: String) {
         self.init(

@@ -192,15 +192,8 @@ extension OperationContext {
 
     /// Rejects a topic name that a creation, and so the restore of a backup, would reject.
     fileprivate func checkCollision(of name: String, in tenant: TenantRecord) throws {
-        func folded(_ name: String) -> [UInt8] {
-            name.utf8.map { $0 == UInt8(ascii: ".") ? UInt8(ascii: "_") : $0 }
-        }
-        let key = folded(name)
-        for topic in image.topics(of: tenant) {
-            let other = TenantName.localName(of: topic.name)
-            guard other != name, folded(other) == key else { continue }
-            throw AdminError(topic: name, collidesWith: other)
-        }
+        guard let other = image.topicName(collidingWith: name, in: tenant) else { return }
+        throw AdminError(topic: name, collidesWith: TenantName.localName(of: other))
     }
 
     /// Authorizes and validates giving data a name; both names are without the tenant's prefix.
