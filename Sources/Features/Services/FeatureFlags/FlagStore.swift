@@ -96,7 +96,10 @@ struct FlagStore: Sendable {
             try change.condition.check(name, in: view)
             let definition = try await caller.compute { try edit(current) }
             let old = try? current?.decoded.get()
-            if let old, old.definition.document.json() == definition.document.json() {
+            // Comparing values is cheap, but only the texts tell 0.0 from -0.0, or Unicode forms apart.
+            if let old, old.definition.document == definition.document,
+                old.definition.document.json() == definition.document.json()
+            {
                 return Outcome(version: old.version, isChanged: false)
             }
             guard current != nil || view.sets.count < FlagSetLimits.setsMax else {
