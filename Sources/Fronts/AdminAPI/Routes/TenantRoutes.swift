@@ -33,8 +33,8 @@ enum TenantRoutes {
     }
 
     static func add(to table: inout RouteTable) {
-        table.addList("tenants", by: \.name) { _, caller in
-            try await caller.client.perform(ListTenantsRequest()).map(TenantDetails.init)
+        table.addRead("tenants", query: PageRequest.parameters) { request, caller in
+            try await caller.client.perform(ListTenantPage(PageRequest(request)))
         }
         table.addChanges(of: NewTenant.self)
         table.addRead("tenants/{name}") { request, caller in

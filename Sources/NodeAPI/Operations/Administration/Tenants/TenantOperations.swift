@@ -3,6 +3,7 @@ internal import MartletEnvironment
 internal import MartletGroups
 public import MartletModel
 internal import MartletNodeRuntime
+public import MartletResources
 
 extension CreateTenantRequest: AdminOperation {
     public var action: String { "CreateTenant" }
@@ -29,10 +30,24 @@ extension ListTenantsRequest: AdminOperation {
     public var action: String { "ListTenants" }
 
     public func plan(in context: OperationContext) throws -> Plan<[TenantSummary]> {
-        let visible =
-            context.authority.isClusterAdmin
-            ? Array(context.image.tenancy.tenants) : [try context.tenant("")]
+        let visible = try context.visibleTenants()
         return Plan(TenantSummary.list(visible, in: context.image))
+    }
+}
+
+/// Reads one page of the tenants, and counts the resources of only those.
+public struct ListTenantPage: AdminOperation {
+    private let paging: PageRequest
+
+    public init(_ paging: PageRequest) { self.paging = paging }
+
+    public var action: String { "ListTenants" }
+
+    public func plan(in context: OperationContext) throws -> Plan<Page<TenantDetails>> {
+        let visible = try context.visibleTenants()
+        let (tenants, page) = paging.select(visible, by: { $0.name })
+        let details = TenantSummary.list(tenants, in: context.image).map { TenantDetails($0) }
+        return Plan(page.with(details))
     }
 }
 
@@ -107,6 +122,10 @@ private func describe(admins: [String]?, regions: [String]?) -> [String] {
 }
 
 extension OperationContext {
+    fileprivate func visibleTenants() throws -> [TenantRecord] {
+        authority.isClusterAdmin ? Array(image.tenancy.tenants) : [try tenant("")]
+    }
+
     func admins(_ names: [String], of tenant: TenantRecord) throws -> [String] {
         let limit = ControllerLimits.adminsOfTenantMax
         guard names.count <= limit else {
