@@ -162,7 +162,7 @@ def test_a_file_that_cannot_be_applied_changes_nothing(tenants, martlet):
         ("newer, admins: [untouched/a]", "belongs to tenant untouched"),
         ("newer, user-quotas: {untouched/a: {request-rate: 5}}", "belongs to tenant untouched"),
         ("newer, " + acl % ("untouched/a", "t"), "belongs to tenant untouched"),
-        ("newer, " + acl % ("a", "untouched/t"), "belongs to tenant untouched"),
+        ("newer, " + acl % ("a", "untouched/t"), "no topic can be named"),
         ("newer, cache-prefixes: [{prefix: a, mode: durable, regions: [nowhere]}]", "nowhere"),
         ("newer, cache-prefixes: [{prefix: '', mode: durable, regions: [nowhere]}]", "nowhere"),
         ("newer, keyspaces: [{name: a, regions: [nowhere]}]", "nowhere"),
