@@ -111,7 +111,7 @@ extension Keyspace {
             case .put(let request): try rights.check(request)
             case .deleteRange(let request): try rights.check(request)
             case .txn(let request): try rights.check(request)
-            case .leaseRevoke(let request): try rights.check(LeaseID(request.id))
+            case .leaseRevoke(let request, _): try rights.check(LeaseID(request.id))
             case .compact, .changeAccess, .mirrorTxn, .mirrorImport: try permit.checkAll()
             case .leaseGrant, .expireLeases, .expireHistory, .advanceTime, .useValueFiles, .alarm,
                 .leaseKeepAlive, .importKeyspace, .restoreKeyspace, .replaceKeyspace, .writeRows,

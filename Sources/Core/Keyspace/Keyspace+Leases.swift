@@ -21,8 +21,13 @@ extension Keyspace {
     }
 
     mutating func revokeLease(
-        _ request: LeaseRevokeRequest
+        _ request: LeaseRevokeRequest,
+        within prefixes: [ByteSlice]?
     ) throws(KeyspaceError) -> LeaseRevokeResponse {
+        if let prefixes {
+            let permit = Permit(readable: [], writable: prefixes)
+            try authorize(LeaseID(request.id), with: permit, isWrite: true)
+        }
         guard revoke(LeaseID(request.id)) else { throw .leaseNotFound }
         return LeaseRevokeResponse(header: header)
     }

@@ -125,7 +125,8 @@ public struct Keyspace: Sendable {
         case .compact(let request), .expireHistory(let request):
             .compaction(try compact(request))
         case .leaseGrant(let request): .leaseGrant(try grantLease(request))
-        case .leaseRevoke(let request): .leaseRevoke(try revokeLease(request))
+        case .leaseRevoke(let request, let prefixes):
+            .leaseRevoke(try revokeLease(request, within: prefixes))
         case .leaseKeepAlive(let request): .leaseKeepAlive(keepLeaseAlive(request))
         case .expireLeases(let leases): expireLeases(leases)
         case .advanceTime: .none

@@ -7,8 +7,10 @@ public enum KeyspaceCommand: Sendable {
     case txn(TxnRequest)
     case compact(CompactionRequest)
     case leaseGrant(LeaseGrantRequest)
-    case leaseRevoke(LeaseRevokeRequest)
     case leaseKeepAlive(LeaseKeepAliveRequest)
+
+    /// Denied if there are prefixes, and the lease has a key with none of them.
+    case leaseRevoke(LeaseRevokeRequest, within: [ByteSlice]? = nil)
 
     /// Revokes the listed leases that are still expired when applied; proposed by the leader.
     case expireLeases([LeaseID])

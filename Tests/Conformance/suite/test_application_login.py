@@ -227,6 +227,20 @@ def test_a_watch_ends_when_its_prefix_is_withdrawn(site):
         next(responses)
 
 
+def test_a_revocation_never_deletes_a_key_that_another_user_attaches(site):
+    password = json.loads(create(site.root, "racer", "-o", "json").stdout)["password"]
+    node = site.cluster.nodes[0]
+    root, app = site.root.etcd(node), Account(site.cluster, "racer", password).etcd(node)
+    wait_until(lambda: app.put(b"shop-r", b"1"), "the grant", ignore=grpc.RpcError)
+    with ThreadPoolExecutor(2) as pool:
+        for lease in range(1_000, 1_200):
+            root.lease.LeaseGrant(rpc.LeaseGrantRequest(ID=lease, TTL=600))
+            put = pool.submit(root.put, b"raced", b"kept", lease=lease)
+            revocation = pool.submit(app.lease.LeaseRevoke, rpc.LeaseRevokeRequest(ID=lease))
+            codes = [call.exception() and call.exception().code() for call in (put, revocation)]
+            assert codes in ([None, grpc.StatusCode.PERMISSION_DENIED], [grpc.StatusCode.NOT_FOUND, None])
+
+
 @pytest.mark.long
 def test_a_lagging_replica_protects_the_keys_of_a_lease(make_cluster):
     site = Tenants(make_cluster(3, secured=True, start=False))

@@ -10,6 +10,9 @@ final class KeyScope {
     let rights: KeyspaceRights
     let permit: Permit
 
+    /// The prefixes of the keys that it may write; nil if it may write all.
+    let writable: [ByteSlice]?
+
     /// Nil if no such ACL adds to `whole`, the caller's rights in the whole keyspace.
     init?(_ permissions: Permissions, in keyspace: String, whole: KeyspaceRights) {
         let readable: [ByteSlice] =
@@ -24,6 +27,7 @@ final class KeyScope {
         guard rights != whole else { return nil }
         if !permissions.denies(.describe, .keyspace(keyspace)) { rights.insert(.describe) }
         self.rights = rights
+        self.writable = whole.contains(.write) ? nil : writable
         permit = Permit(readable: readable, writable: writable)
     }
 }
@@ -77,8 +81,6 @@ extension ActiveCalls {
         return use.denial(by: permit, grant.rights, in: keyspace) == nil
     }
 
-    func isScoped(_ call: Call) -> Bool { scope(of: call) != nil }
-
     /// Whether the caller has no scope, or may read this range in it.
     func isInScope(_ key: ByteSlice, _ rangeEnd: ByteSlice, of call: Call) -> Bool {
         scope(of: call).map { (try? $0.permit.checkRead(key, rangeEnd)) != nil } ?? true
@@ -89,7 +91,7 @@ extension ActiveCalls {
         return events.allSatisfy { (try? permit.checkRead($0.kv?.key ?? .empty)) != nil }
     }
 
-    private func scope(of call: Call) -> KeyScope? {
+    func scope(of call: Call) -> KeyScope? {
         call.login == .server ? context.access.grant(of: call.caller, in: call.group).keys : nil
     }
 }

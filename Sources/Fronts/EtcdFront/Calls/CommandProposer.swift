@@ -42,7 +42,7 @@ struct CommandProposer {
         submit(call, payload)
     }
 
-    private func prepare(_ call: Call, _ kind: CommandKind, body: ByteSlice) -> ByteSlice? {
+    func prepare(_ call: Call, _ kind: CommandKind, body: ByteSlice) -> ByteSlice? {
         body.withUnsafeBytes { prepare(call, kind, $0) }
     }
 

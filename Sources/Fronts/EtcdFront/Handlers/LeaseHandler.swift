@@ -43,7 +43,6 @@ final class LeaseHandler: MovableCallHandler {
     private let authenticator: Authenticator
     private var streams = SlotMap<KeepAliveStream>()
     private var pendingTimeToLive = SlotMap<LeaseTimeToLiveRequest>()
-    private var pendingRevocations = SlotMap<LeaseRevokeRequest>()
 
     init(_ calls: ActiveCalls, _ responses: ResponseWriter, _ authenticator: Authenticator) {
         self.calls = calls
@@ -65,10 +64,7 @@ final class LeaseHandler: MovableCallHandler {
             proposer.propose(call, .leaseGrant, request, growth: Keyspace.cost(of: request))
         case .leaseRevoke:
             guard let request: LeaseRevokeRequest = calls.decode(call, message) else { return }
-            guard calls.isScoped(call) else { return proposer.propose(call, .leaseRevoke, request) }
-            // This replica may not know all keys of the lease yet; the read's completion checks them again.
-            pendingRevocations.insert(request, for: call.id)
-            calls.requestRead(call, of: call.group)
+            revoke(request, call)
         case .leaseTimeToLive:
             guard let request: LeaseTimeToLiveRequest = calls.decode(call, message) else { return }
             pendingTimeToLive.insert(request, for: call.id)
@@ -104,9 +100,6 @@ final class LeaseHandler: MovableCallHandler {
             endIfFinished(call)
         case .readable where call.method == .leaseLeases: listLeases(call)
         case .readable where call.method == .leaseKeepAlive: retryDeniedRenewal(call)
-        case .readable where call.method == .leaseRevoke:
-            guard let request = pendingRevocations.remove(call.id) else { return }
-            proposer.propose(call, .leaseRevoke, request)
         case .readable:
             if let request = pendingTimeToLive.remove(call.id) { timeToLive(call, request) }
         default: calls.fail(call, ifFailed: result)
@@ -120,7 +113,6 @@ final class LeaseHandler: MovableCallHandler {
     func release(_ call: Call) {
         streams.remove(call.id)
         pendingTimeToLive.remove(call.id)
-        pendingRevocations.remove(call.id)
     }
 
     func handOver(_ call: Call) -> CallHandoff? {
@@ -135,6 +127,17 @@ final class LeaseHandler: MovableCallHandler {
 
     /// The origin repeats the unanswered renewals, and a stream has no other state.
     func takeOver(_ call: Call, state: ByteSlice) {}
+
+    /// The lease may gain keys until the command is applied, so the caller's prefixes go with it.
+    private func revoke(_ request: LeaseRevokeRequest, _ call: Call) {
+        guard let prefixes = calls.scope(of: call)?.writable else {
+            return proposer.propose(call, .leaseRevoke, request)
+        }
+        let body = ScopedRevokeCodec.encode(request, within: prefixes)
+        if let payload = proposer.prepare(call, .scopedRevoke, body: body) {
+            proposer.submit(call, payload)
+        }
+    }
 
     private func timeToLive(_ call: Call, _ request: LeaseTimeToLiveRequest) {
         guard let keyspace = calls.requireMachine(call)?.keyspace else { return }
