@@ -5,6 +5,7 @@ struct KafkaCounters {
 
     /// Requests that could not be answered: malformed, unsupported or unauthenticated.
     var badRequests: UInt64 = 0
+    var evictions: UInt64 = 0
     var requests: UInt64 = 0
     var logins: UInt64 = 0
     var failedLogins: UInt64 = 0

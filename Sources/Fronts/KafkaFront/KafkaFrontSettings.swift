@@ -19,7 +19,7 @@ public struct KafkaFrontSettings: Sendable {
     /// The connections that are divided among tenants, if there are several.
     public var tenantConnectionsMax = 20_000
 
-    /// Bytes of buffered requests and unsent responses above which the largest connections are closed.
+    /// Bytes of buffered requests and unsent responses, at which large requests wait.
     public var bufferBytesMax = 1 << 30
 
     /// Bytes of unsent responses at which fetches return no records.

@@ -26,6 +26,9 @@ public final class KafkaNodeState: Sendable {
     /// Requests that are being served, such as fetches that wait for records.
     let pendingBudget: SharedBudget
 
+    /// Input that has arrived without a claim on the buffers: the last read before a pause, or all at a close.
+    let surplusBudget: SharedBudget
+
     let congestedJournals = CongestedJournals()
     let unsupportedRequests: UnsupportedRequestLog
     let log: Log
@@ -50,6 +53,12 @@ public final class KafkaNodeState: Sendable {
         tenantConnections = SharedBudget(limit: settings.tenantConnectionsMax)
         let pools = settings.pools
         bufferBudget = SharedBudget(limit: settings.bufferBytesMax, in: pools.connections)
+        let surplusBytes = settings.bufferBytesMax / 2
+        surplusBudget = SharedBudget(
+            limit: surplusBytes,
+            in: pools.connections,
+            atLeast: surplusBytes
+        )
         pendingBudget = SharedBudget(limit: settings.bufferBytesMax, in: pools.requests)
         responseBudget = SharedBudget(limit: settings.responseBytesMax, partOf: bufferBudget)
         validationBudget = SharedBudget(limit: settings.pendingBatchBytesMax, in: pools.unflushed)

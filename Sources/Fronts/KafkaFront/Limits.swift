@@ -1,7 +1,10 @@
 /// The fixed limits of the Kafka front; the adjustable ones are in ``KafkaFrontSettings`` and `BrokerLimit`.
 public enum Limits {
-    /// Bytes reserved for a request before they arrive, unless its client has sent a longer one.
-    static let reservedRequestBytesMax = 64 * 1024
+    /// Bytes of a request that never wait for buffers, and that are allocated before they arrive.
+    static let smallRequestBytes = 64 * 1024
+
+    /// The time between searches for connections that keep buffers from others.
+    static let claimReviewNanoseconds: UInt64 = 1_000_000_000
 
     /// Requests of one connection whose responses have not been sent.
     ///
@@ -66,7 +69,7 @@ public enum Limits {
     /// One fetch may take this fraction of the free response budget: 16 MiB of the default.
     static let responseBudgetShares = 32
 
-    /// How long a client may leave a response unread while the response budget is short.
+    /// How long a client may leave a response unread, or a request unfinished, while buffers are short.
     static let slowReaderNanoseconds: UInt64 = 5_000_000_000
 
     /// The first ID of idempotent producers, above those that transaction coordinators assign.

@@ -29,6 +29,7 @@ final class Listeners: Sendable {
     private let policies: ListenerPolicy
     private let plaintext: PlaintextFallback?
     private let receiveBuffer: ReceiveBuffer
+    private let kafkaSocketBytes: Int32?
 
     /// Set once the node stops listening, after which its fronts take no new connection.
     private let isClosed = Atomic(false)
@@ -42,8 +43,10 @@ final class Listeners: Sendable {
         directory: NodeDirectory,
         policies: ListenerPolicy,
         plaintext: PlaintextFallback?,
-        receiveBuffers: SharedBudget
+        receiveBuffers: SharedBudget,
+        kafkaSocketBytes: Int32?
     ) {
+        self.kafkaSocketBytes = kafkaSocketBytes
         receiveBuffer = ReceiveBuffer(chargedTo: receiveBuffers)
         self.directory = directory
         self.policies = policies
@@ -109,6 +112,9 @@ final class Listeners: Sendable {
             }
             for channel in channels where listener.service == .kafka {
                 channel.stopPacing(ifLoopback: channel.localAddress)
+                guard let kafkaSocketBytes else { continue }
+                try await channel.setOption(.socketOption(.so_rcvbuf), value: kafkaSocketBytes)
+                    .get()
             }
             return channels
         } catch {

@@ -135,7 +135,8 @@ public final class Node: Sendable {
                 directory: configuration.makeDirectory(),
                 policies: host.policies,
                 plaintext: startup.certificates.plaintext,
-                receiveBuffers: configuration.receiveBufferBudget
+                receiveBuffers: configuration.receiveBufferBudget,
+                kafkaSocketBytes: configuration.kafkaSocketBytes
             )
             .open(startup.certificates.listeners)
             if let peer = configuration.peer { try await host.transport?.listen(on: peer) }

@@ -16,7 +16,8 @@ import grpc
 import h2.exceptions
 import pytest
 import redis
-from kafka import KafkaProducer
+from confluent_kafka import Producer
+from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 
 from exhaust_ports import (
     POLICY_VIOLATION,
@@ -194,6 +195,38 @@ def test_a_producer_of_too_many_batches_at_once_delivers_them_all(make_cluster, 
         (message.offset(), message.partition(), message.value()) for message in consume(cluster, "t")
     )
     assert [value for *_, value in found] == values
+
+
+@pytest.mark.parametrize("producers", [6, pytest.param(40, marks=pytest.mark.long)])
+def test_producers_without_acks_wait_for_buffers(make_cluster, producers):
+    cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB")
+    create_topic(cluster, "t", 6)
+    count = 240 // producers
+    settings = {
+        "acks": 0,
+        "enable.idempotence": False,
+        "message.max.bytes": 5 * MIB,
+        "batch.size": 4 * MIB,
+        "linger.ms": 100,
+    }
+
+    def send(number):
+        producer = Producer({"bootstrap.servers": cluster.bootstrap, **settings})
+        for _ in range(count):
+            producer.produce("t", LARGE[:900_000], partition=number % 6)
+        return producer.flush(120)
+
+    def stored():
+        reader = KafkaConsumer(bootstrap_servers=cluster.bootstrap)
+        with closing(reader):
+            return sum(reader.end_offsets([TopicPartition("t", index) for index in range(6)]).values())
+
+    with ThreadPoolExecutor(producers) as pool:
+        assert not any(pool.map(send, range(producers)))
+    wait_until(lambda: stored() == count * producers, "all records")
+    node = cluster.nodes[0]
+    assert node.metric("martlet_kafka_evictions_total") == 0
+    assert status_mib(node, "VmHWM") < 128 * MARGIN
 
 
 def test_a_larger_value_of_a_node_that_had_more_memory_stays_readable(make_cluster):

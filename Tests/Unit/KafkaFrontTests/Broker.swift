@@ -62,8 +62,7 @@ final class Broker {
     /// The bytes of unsent responses on all shards.
     var responseBytes: Int { fronts.reduce(0) { $0 + $1.context.sessions.responses.localBytes } }
 
-    /// The same together with buffered requests.
-    var bufferBytes: Int { fronts.reduce(0) { $0 + $1.context.sessions.buffers.localBytes } }
+    var evictionCount: Int { fronts.reduce(0) { $0 + Int($1.context.counters.evictions) } }
 
     var requestCount: Int { fronts.reduce(0) { $0 + Int($1.context.counters.requests) } }
 

@@ -71,30 +71,6 @@ import Testing
         #expect(!client.isOpen)
     }
 
-    /// A hundred connections of one machine announce large requests; another's comes slowly, and whole.
-    @Test func whoHoldsMostOfWhatIsNotWholeMakesRoomForOthers() throws {
-        var settings = KafkaFrontSettings()
-        settings.bufferBytesMax = 4 << 20
-        let broker = Broker(settings: settings)
-        let other = Client(broker, from: "10.0.0.2")
-        // ApiVersions of version 0, and something behind it.
-        let body = [0, 18, 0, 0, 0, 0, 0, 1, 255, 255] + [UInt8](repeating: 0, count: 99_990)
-        try other.send([0, 1, 0x86, 0xa0] + body.prefix(60_000))
-        let greedy = (0..<100).map { _ in Client(broker, from: "10.0.0.1") }
-        // A shard sees the usage of the others only in steps.
-        let unpublished = (broker.fronts.count - 1) * BudgetAccount.publishStepBytes
-        for client in greedy {
-            try client.send([6, 0, 0, 0] + [UInt8](repeating: 0, count: 100_000))
-            #expect(broker.bufferBytes <= 4 << 20 + unpublished)
-        }
-        broker.pass(milliseconds: 50)
-        #expect(greedy.contains { !$0.isOpen })
-        #expect(greedy.contains { $0.isOpen })
-        try other.send(Array(body.dropFirst(60_000)))
-        let versions: APIVersionsResponse? = try other.answer(version: 0, correlation: 1)
-        #expect(versions?.errorCode == KafkaErrorCode.none)
-    }
-
     @Test func answersBehindOneThatIsOwedAreBoundedByTheirNumber() throws {
         let broker = Broker(isRegistered: false)
         let client = Client(broker)

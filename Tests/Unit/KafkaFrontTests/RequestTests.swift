@@ -34,12 +34,12 @@ import Testing
         var frames = RequestFrames()
         let head: [UInt8] = [6, 0, 0, 0, 1]
         try head.withUnsafeBytes { try frames.receive($0) { _ in } }
-        #expect(frames.heldBytes <= 2 * MartletKafkaFront.Limits.reservedRequestBytesMax)
+        #expect(frames.heldBytes <= 2 * MartletKafkaFront.Limits.smallRequestBytes)
     }
 
     @Test func whoHasSentALongRequestGetsRoomForAnother() throws {
         var frames = RequestFrames()
-        let length = 4 * MartletKafkaFront.Limits.reservedRequestBytesMax
+        let length = 4 * MartletKafkaFront.Limits.smallRequestBytes
         let head = withUnsafeBytes(of: Int32(length).bigEndian) { Array($0) }
         let request = head + [UInt8](repeating: 7, count: length)
         var count = 0

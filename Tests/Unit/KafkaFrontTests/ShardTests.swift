@@ -221,17 +221,4 @@ import Testing
         clients[0].channel.disconnect()
         #expect(Client(broker).isOpen)
     }
-
-    /// The small request that exceeds the budget is not on the shard of the large one.
-    @Test func theLargestConnectionOfTheNodeIsEvicted() throws {
-        var settings = KafkaFrontSettings()
-        settings.bufferBytesMax = 1 << 20
-        let broker = Broker(settings: settings)
-        let (large, small) = (Client(broker, from: "10.0.0.1"), Client(broker, from: "10.0.0.2"))
-        try large.send([6, 0, 0, 0] + [UInt8](repeating: 0, count: 1_000_000))
-        #expect(large.isOpen)
-        try small.send([6, 0, 0, 0] + [UInt8](repeating: 0, count: 100_000))
-        #expect(!large.isOpen)
-        #expect(small.isOpen)
-    }
 }

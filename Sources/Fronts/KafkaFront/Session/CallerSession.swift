@@ -51,9 +51,12 @@ final class CallerSession: FlushableSession {
     private var isProducer = false
     var isFlushScheduled = false
 
-    /// Bytes of partial and backlogged requests.
-    private(set) var requestBytes = 0 {
-        didSet { context.sessions.addRequestBytes(requestBytes - oldValue, for: holder) }
+    /// The buffers that are reserved for the next request to start.
+    let claim: BufferQueue.Claim
+
+    /// Bytes of partial and backlogged requests that have arrived beyond the claim.
+    private(set) var surplusBytes = 0 {
+        didSet { context.sessions.surplus.add(surplusBytes - oldValue, for: holder) }
     }
 
     /// Bytes of queued responses, including ``reservedBytes``.
@@ -77,6 +80,7 @@ final class CallerSession: FlushableSession {
         isInternal = internalCaller != nil
         login = Login(authenticatedAs: internalCaller ?? .anonymous)
         isPrivate = listener.isEncrypted
+        claim = BufferQueue.Claim(on: front.context.sessions.requests, for: .soleTenant)
     }
 
     /// Registers the session; false if the node takes no more.
@@ -90,6 +94,8 @@ final class CallerSession: FlushableSession {
         let tenancy = context.quotas.tenancy
         slot = ConnectionSlot(in: context.shared.tenantConnections, under: tenancy, at: context.now)
         holder = tenancy.holder(for: .anonymous)
+        claim.transfer(to: holder)
+        claim.onGrant = { [unowned self] in scheduleFlush() }
         host = peer?.host ?? ""
         login.tracked = peer?.tracked
         isPrivate = isPrivate || peer?.isLoopback == true
@@ -131,6 +137,15 @@ final class CallerSession: FlushableSession {
         } else {
             backlog.append(request, arrivedAt: arrivedAt)
         }
+    }
+
+    /// Whether the incomplete request may be read further; if it must wait for buffers, their grant resumes it.
+    func reserveInput() -> Bool {
+        guard backlog.isEmpty, claim.reserve(connection?.frames.heldBytes ?? 0) else {
+            return false
+        }
+        if surplusBytes > 0 { countBytes() }
+        return true
     }
 
     func endInput() {
@@ -195,10 +210,11 @@ final class CallerSession: FlushableSession {
             if slot != nil { context.quotas.noteRejectedConnection(.share, of: payer) }
             return false
         }
-        let held = (requestBytes, responseBytes)
-        (requestBytes, responseBytes, pendingBytes) = (0, 0, 0)
+        let held = (surplusBytes, responseBytes)
+        (surplusBytes, responseBytes, pendingBytes) = (0, 0, 0)
         holder = payer
-        (requestBytes, responseBytes) = held
+        claim.transfer(to: payer)
+        (surplusBytes, responseBytes) = held
         return true
     }
 
@@ -256,6 +272,7 @@ final class CallerSession: FlushableSession {
 
     /// Frees the session's buffers for other clients, gracefully if it has no unsent responses.
     func evict() {
+        context.counters.evictions &+= 1
         guard responseBytes == 0 else { return abort() }
         connection?.discardInput()
         closeAfterResponses()
@@ -321,6 +338,8 @@ final class CallerSession: FlushableSession {
 
     private func start(_ request: InboundRequest, arrivedAt: Instant) {
         guard !isClosing, let client else { return }
+        // The next request waits its turn.
+        claim.settle(reserved: 0)
         RequestDispatcher(front: front, session: self, client: client, arrivedAt: arrivedAt)
             .dispatch(request)
     }
@@ -339,7 +358,10 @@ final class CallerSession: FlushableSession {
     }
 
     func countBytes() {
-        requestBytes = (connection?.partialBytes ?? 0) + backlog.byteCount
+        let needed = backlog.byteCount + (connection?.frames.heldBytes ?? 0)
+        let received = backlog.byteCount + (connection?.frames.receivedBytes ?? 0)
+        if needed < claim.reservedBytes { claim.settle(reserved: needed) }
+        surplusBytes = max(0, received - claim.reservedBytes)
         pendingBytes = holder == .soleTenant ? 0 : replies.openBytes
         responseBytes = replies.waitingBytes + reservedBytes
     }
@@ -362,6 +384,7 @@ final class CallerSession: FlushableSession {
         backlog = RequestBacklog()
         replies = ReplyQueue()
         reservedBytes = 0
+        claim.release()
         countBytes()
     }
 }

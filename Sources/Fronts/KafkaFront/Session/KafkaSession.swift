@@ -19,7 +19,7 @@ public final class KafkaSession: ProtocolSession {
     /// Non-nil until the client disconnects.
     private(set) var channel: (any SessionChannel)?
     private var addressPermit: AddressCounts.Permit?
-    private var frames = RequestFrames()
+    private(set) var frames = RequestFrames()
 
     /// Non-nil once the output is shut down, and the client is expected to close.
     private var lingerDeadline: Instant?
@@ -28,6 +28,9 @@ public final class KafkaSession: ProtocolSession {
     private var lastActivity = Instant.zero
     private var lastWrite = Instant.zero
     private var isReadPaused = false
+
+    /// When the client last completed ``Limits/smallRequestBytes`` of input, and what it has sent since.
+    private var progress = (at: Instant.zero, byteCount: 0)
 
     /// Whether `writeReplies` is running; the channel may call back during it.
     private var isWriting = false
@@ -57,9 +60,10 @@ public final class KafkaSession: ProtocolSession {
     }
 
     public var acceptsInput: Bool {
+        if isReadPaused, channel?.isWritable == true { progress.at = context.now }
         isReadPaused =
             !(isWriting || caller.isClosing
-            || channel?.isWritable == true && caller.canStartRequest)
+            || channel?.isWritable == true && caller.canStartRequest && caller.reserveInput())
         caller.requestTickIfBlocked()
         return !isReadPaused
     }
@@ -67,11 +71,15 @@ public final class KafkaSession: ProtocolSession {
     public func receive(_ bytes: UnsafeRawBufferPointer) {
         guard let now = caller.beginInput() else { return }
         lastActivity = context.now
+        progress.byteCount += bytes.count
+        if progress.byteCount >= Limits.smallRequestBytes || frames.heldBytes == 0 {
+            progress = (context.now, 0)
+        }
         context.counters.receivedBytes &+= UInt64(bytes.count)
         let limits = limits
         // Dispatching a request can close the session, which resets `frames`.
-        var frames = RequestFrames()
-        swap(&frames, &self.frames)
+        var frames = exchange(&self.frames, with: RequestFrames())
+        frames.allocatesAhead = !context.sessions.requests.isShort
         frames.bytesMax = caller.needsLogin ? limits.loginBytes : limits.requestBytes
         frames.produceBytesMax = context.shared.settings.produceBytesMax(
             for: caller.holder,
@@ -82,7 +90,12 @@ public final class KafkaSession: ProtocolSession {
         } catch {
             caller.rejectRequest()
         }
-        if channel != nil { self.frames = frames }
+        // Only a Produce request can be kept within the limit as it arrives.
+        if frames.receivedBytes / 2 > frames.produceBytesMax {
+            caller.rejectRequest()
+        } else if channel != nil {
+            self.frames = frames
+        }
         caller.endInput()
     }
 
@@ -108,9 +121,6 @@ public final class KafkaSession: ProtocolSession {
 
     var isDisconnected: Bool { channel == nil }
     var isReading: Bool { !isDisconnected && !isReadPaused }
-
-    /// The bytes of a request that is not complete.
-    var partialBytes: Int { frames.heldBytes }
 
     func discardInput() { frames = RequestFrames() }
 
@@ -161,6 +171,15 @@ public final class KafkaSession: ProtocolSession {
     /// Whether the client has left its socket full for at least this long.
     func isStalled(for nanoseconds: UInt64) -> Bool {
         channel?.isWritable == false && context.now >= lastWrite + nanoseconds
+    }
+
+    /// Whether the client has sent next to nothing for this long, although the node did not hold it up.
+    func isSilent(for nanoseconds: UInt64) -> Bool {
+        !isDisconnected && !isHeldUp && context.now >= max(progress.at, lastWrite) + nanoseconds
+    }
+
+    private var isHeldUp: Bool {
+        caller.claim.isWaiting || isReadPaused && channel?.isWritable == true
     }
 
     /// Enforces the idle and linger timeouts.

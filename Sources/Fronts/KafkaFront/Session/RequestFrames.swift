@@ -10,7 +10,7 @@ struct RequestFrames {
     private var skimmer: ProduceSkimmer?
 
     /// The longest complete request so far; up to this size the buffer is reserved at once, not grown.
-    private var provenBytes = Limits.reservedRequestBytesMax
+    private var provenBytes = Limits.smallRequestBytes
 
     /// The largest valid request.
     var bytesMax = ConnectionLimits.builtIn.requestBytes
@@ -18,8 +18,12 @@ struct RequestFrames {
     /// The bytes of a Produce request beyond which it loses batches or is split.
     var produceBytesMax = Int.max
 
-    /// The memory held for the incomplete request.
-    var heldBytes: Int { head.count + body.capacity }
+    /// Whether a request's buffer may be allocated before its bytes arrive.
+    var allocatesAhead = true
+
+    /// What has arrived of the incomplete request, and what its buffer takes without growing.
+    var receivedBytes: Int { body.count }
+    var heldBytes: Int { min(wanted, body.capacity) }
 
     /// A length prefix is outside `1...bytesMax`.
     struct BadLength: Error, Equatable {
@@ -82,6 +86,7 @@ struct RequestFrames {
         wanted = Int(length)
         if wanted > produceBytesMax { skimmer = ProduceSkimmer(bytesMax: produceBytesMax) }
         // A client must not be able to allocate memory just by announcing a length.
-        body.reserveCapacity(min(wanted, produceBytesMax, max(rest.count, provenBytes)))
+        let ahead = allocatesAhead ? provenBytes : 0
+        body.reserveCapacity(min(wanted, produceBytesMax, max(rest.count, ahead)))
     }
 }

@@ -22,9 +22,14 @@ final class SessionRegistry {
     private let router: ShardRouter
     private var table: SessionTable<CallerSession>
     private let flushList = FlushList<CallerSession>()
-    private(set) var buffers: BudgetAccount
+    private var buffers: BudgetAccount
     private(set) var responses: BudgetAccount
     var pending: BudgetAccount
+    var surplus: BudgetAccount
+
+    /// The claims of incomplete requests on the buffers.
+    let requests: BufferQueue
+    private var nextReview = Instant.zero
 
     /// The tenants' turns at the workers, and at the object store.
     let workerGate = JobGate(limit: Limits.sharedJobsMax)
@@ -40,6 +45,17 @@ final class SessionRegistry {
         buffers = BudgetAccount(shared.bufferBudget)
         pending = BudgetAccount(shared.pendingBudget)
         responses = BudgetAccount(shared.responseBudget)
+        surplus = BudgetAccount(shared.surplusBudget)
+        requests = BufferQueue(
+            BudgetAccount(shared.bufferBudget),
+            smallBytes: Limits.smallRequestBytes,
+            leavesHeadroom: true
+        ) { [post = router.poster] in
+            post { front in
+                front.context.sessions.requests.grant()
+                front.flush()
+            }
+        }
     }
 
     var count: Int { table.count }
@@ -80,10 +96,6 @@ final class SessionRegistry {
 
     func flushAll() { flushList.flushAll() }
 
-    func addRequestBytes(_ byteCount: Int, for holder: BudgetHolder) {
-        buffers.add(byteCount, for: holder)
-    }
-
     func addResponseBytes(_ byteCount: Int, for holder: BudgetHolder) {
         buffers.add(byteCount, for: holder)
         responses.add(byteCount, for: holder)
@@ -94,41 +106,80 @@ final class SessionRegistry {
         max(0, responses.available(to: call.scope.holder)) / Limits.responseBudgetShares
     }
 
-    func tick() {
+    func tick(at now: Instant) {
         hasRequestedEviction = false
         let mustEvict = ConnectionSlot.mustEvict(from: shared.tenantConnections)
         for session in mustEvict ? all : table.takeDue() { session.tick() }
         abortSlowReaders()
+        requests.grant()
         // No holder exceeds its share while half of the budget is free.
-        guard buffers.usedBytes > buffers.limitBytes / 2 else { return }
+        guard requests.hasWaiters || buffers.isHalfUsed || surplus.isHalfUsed else { return }
+        if now >= nextReview {
+            nextReview = now + Limits.claimReviewNanoseconds
+            reviewClaims()
+        }
         var seen: Set<BudgetHolder> = []
         let holders = all.map(\.holder).filter { seen.insert($0).inserted }.map {
-            (holder: $0, held: buffers.held(by: $0))
+            (holder: $0, held: buffers.held(by: $0) + surplus.held(by: $0))
         }
-        for (holder, _) in holders.sorted(by: { $0.held > $1.held }) { evictLargest(of: holder) }
+        for (holder, _) in holders.sorted(by: { $0.held > $1.held }) { evictExcess(of: holder) }
     }
 
-    /// Evicts connections on all shards if a holder's buffers exceed its share.
+    /// Takes buffers back from clients that have stopped sending, and an overdraft from one that keeps other tenants waiting.
+    private func reviewClaims() {
+        for session in all where session.claim.reservedBytes > Limits.smallRequestBytes {
+            if session.connection?.isSilent(for: Limits.slowReaderNanoseconds) == true {
+                session.evict()
+            } else if session.claim.delaysOtherHolders {
+                session.claim.settle(reserved: 0)
+                session.countBytes()
+            }
+        }
+    }
+
+    /// Evicts connections on all shards if a holder has too much of what no claim limits.
     func enforceBufferBudget(of holder: BudgetHolder) {
-        evictLargest(of: holder)
+        evictExcess(of: holder)
         guard buffers.available(to: holder) < 0, !hasRequestedEviction else { return }
         hasRequestedEviction = true
-        router.broadcast { $0.context.sessions.evictLargest(of: holder) }
+        router.broadcast { $0.context.sessions.evictExcess(of: holder) }
+    }
+
+    /// A client asks again for a lost response, but a producer with acks=0 does not repeat its requests.
+    ///
+    /// Requests are therefore dropped only if the whole node has no memory left for them.
+    private func evictExcess(of holder: BudgetHolder) {
+        if buffers.available(to: holder) < 0 {
+            let share = buffers.share(of: holder)
+            let claimed = max(0, buffers.load(of: holder) - responses.load(of: holder))
+            let left = max(share - claimed, share / 2)
+            evictLargest(of: holder, by: \.responseBytes, in: \.responses, beyond: left)
+        }
+        let pool = shared.settings.pools.connections
+        guard pool.usedBytes > pool.limitBytes else { return }
+        evictLargest(
+            of: holder,
+            by: \.surplusBytes,
+            in: \.surplus,
+            beyond: surplus.share(of: holder)
+        )
     }
 
     /// Evicts the largest connections of the address that holds the most.
     ///
     /// A shard evicts only while it holds more than an even part of the holder's share, and likewise an address.
     /// A client with small buffers is therefore served however many connections others fill.
-    private func evictLargest(of holder: BudgetHolder) {
-        let available = buffers.available(to: holder)
-        guard available < 0 else { return }
-        let isSole = holder == .soleTenant
-        let held = { [self] in isSole ? buffers.usedBytes : buffers.held(by: holder) }
-        // A tenant that holds little is not to blame if others have overfilled the budget.
-        let share = max(held() + available, buffers.limitBytes / 64)
-        guard held() > share, buffers.localBytes > share / router.shardCount else { return }
-        var clients = sessionsByAddress(of: holder)
+    private func evictLargest(
+        of holder: BudgetHolder,
+        by size: KeyPath<CallerSession, Int>,
+        in account: KeyPath<SessionRegistry, BudgetAccount>,
+        beyond share: Int
+    ) {
+        let held = { [self] in self[keyPath: account].load(of: holder) }
+        guard held() > share, self[keyPath: account].localBytes > share / router.shardCount else {
+            return
+        }
+        var clients = sessionsByAddress(of: holder, by: size)
         var localBytes = clients.reduce(0) { $0 + $1.byteCount }
         // Freeing more than necessary amortizes the scan.
         let target = share / 8 * 7
@@ -137,27 +188,29 @@ final class SessionRegistry {
                 clients[$0].byteCount < clients[$1].byteCount
             }), let largest = clients[index].sessions.popLast()
         {
-            clients[index].byteCount -= largest.bufferedBytes
-            localBytes -= largest.bufferedBytes
+            clients[index].byteCount -= largest[keyPath: size]
+            localBytes -= largest[keyPath: size]
             largest.evict()
         }
     }
 
     /// Each address lists its sessions in ascending order of size.
-    private func sessionsByAddress(of holder: BudgetHolder) -> [Address] {
+    private func sessionsByAddress(
+        of holder: BudgetHolder,
+        by size: KeyPath<CallerSession, Int>
+    ) -> [Address] {
         var addresses: [Address] = []
         var indexByHost: [ByteSlice: Int] = [:]
-        for session in all.filter({ $0.holder == holder }).sorted(by: {
-            $0.bufferedBytes < $1.bufferedBytes
-        }) {
-            guard session.bufferedBytes > 0, let host = session.client?.host else { continue }
+        let holding = all.filter { $0.holder == holder && $0[keyPath: size] > 0 }
+        for session in holding.sorted(by: { $0[keyPath: size] < $1[keyPath: size] }) {
+            guard let host = session.client?.host else { continue }
             let index = indexByHost[host] ?? addresses.count
             if index == addresses.count {
                 indexByHost[host] = index
                 addresses.append(Address())
             }
             addresses[index].sessions.append(session)
-            addresses[index].byteCount += session.bufferedBytes
+            addresses[index].byteCount += session[keyPath: size]
         }
         return addresses
     }
@@ -166,15 +219,25 @@ final class SessionRegistry {
     private func abortSlowReaders() {
         guard responses.usedBytes > responses.limitBytes / 4 else { return }
         let stalled = all.filter {
-            $0.connection?.isStalled(for: Limits.slowReaderNanoseconds) == true
+            $0.responseBytes > 0
+                && $0.connection?.isStalled(for: Limits.slowReaderNanoseconds) == true
         }
         for session in stalled.sorted(by: { $0.responseBytes > $1.responseBytes })
         where responses.held(by: session.holder) > responses.available(to: session.holder) {
-            session.abort()
+            session.evict()
         }
     }
 }
 
-extension CallerSession {
-    fileprivate var bufferedBytes: Int { requestBytes + responseBytes }
+extension BudgetAccount {
+    fileprivate var isHalfUsed: Bool { usedBytes > limitBytes / 2 }
+
+    fileprivate func load(of holder: BudgetHolder) -> Int {
+        holder == .soleTenant ? usedBytes : held(by: holder)
+    }
+
+    /// A tenant that holds little is not to blame if others have overfilled the budget.
+    fileprivate func share(of holder: BudgetHolder) -> Int {
+        max(load(of: holder) + available(to: holder), limitBytes / 64)
+    }
 }

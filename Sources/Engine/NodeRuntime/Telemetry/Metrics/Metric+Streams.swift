@@ -3,10 +3,10 @@ extension Metric {
     /// Those that the front of Kafka's clients writes.
     public static var streams: [Metric] {
         [
-            kafkaConnections, kafkaRequests, kafkaBadRequests, kafkaReceivedBytes, kafkaSentBytes,
-            kafkaLogins, kafkaFailedLogins, producedBytes, fetchedBytes, fetchesWaiting,
-            fetchSessions, recordBytes, recordMemory, recordAppendsDeclined, recordReads,
-            recordReadBytes, schemaRejections,
+            kafkaConnections, kafkaRequests, kafkaBadRequests, kafkaEvictions, kafkaReceivedBytes,
+            kafkaSentBytes, kafkaLogins, kafkaFailedLogins, producedBytes, fetchedBytes,
+            fetchesWaiting, fetchSessions, recordBytes, recordMemory, recordAppendsDeclined,
+            recordReads, recordReadBytes, schemaRejections,
         ]
     }
 
@@ -24,6 +24,11 @@ extension Metric {
         "martlet_kafka_bad_requests_total",
         .counter,
         "Malformed or unsupported Kafka requests; each closed its connection."
+    )
+    public static let kafkaEvictions = Metric(
+        "martlet_kafka_evictions_total",
+        .counter,
+        "Kafka connections that were closed to free their buffers."
     )
     public static let kafkaReceivedBytes = Metric(
         "martlet_kafka_received_bytes_total",

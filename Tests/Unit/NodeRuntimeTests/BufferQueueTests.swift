@@ -2,8 +2,6 @@ import MartletController
 import MartletNodeRuntime
 import Testing
 
-@testable import MartletCacheFront
-
 @Suite struct BufferQueueTests {
     /// A queue with a budget of 1,000 bytes, of which any claim gets 10 at once.
     private final class Bench {
@@ -38,6 +36,13 @@ import Testing
     }
 
     private let bench = Bench()
+
+    @Test func anOverdraftKnowsWhoseClaimsItDelays() {
+        let (_, overdrawn) = bench.fill()
+        #expect(!bench.claim("own").reserve(500) && !overdrawn.delaysOtherHolders)
+        #expect(!bench.claim("other", for: .tenant(TenantID(1))).reserve(500))
+        #expect(overdrawn.delaysOtherHolders)
+    }
 
     @Test func claimsAreGrantedInOrderAndSmallOnesAtOnce() {
         let (full, _) = bench.fill()

@@ -1,20 +1,19 @@
-internal import MartletController
-internal import MartletNodeRuntime
+public import MartletController
 
 /// Grants one shard's claims on the node's buffers, in the order of their arrival for each holder.
 ///
 /// Claims wait while they hold memory, and one may need more than the whole budget. The first in line may
 /// therefore *overdraw* the budget, one claim at a time, so that some claim can always finish.
-final class BufferQueue {
+public final class BufferQueue {
     /// The memory of one connection, or of one batch from another node.
-    final class Claim {
+    public final class Claim {
         /// Called, never within another call, when the claim has got what it waited for.
-        var onGrant: (() -> Void)?
-        private(set) var holder: BudgetHolder
-        private(set) var reservedBytes = 0
+        public var onGrant: (() -> Void)?
+        public private(set) var holder: BudgetHolder
+        public private(set) var reservedBytes = 0
 
         /// Stored, because a connection reads it after each command.
-        fileprivate(set) var isOverdrawn = false
+        public fileprivate(set) var isOverdrawn = false
 
         /// What has arrived unasked, such as input and published messages, and spare capacity.
         private var unreservedBytes = 0
@@ -24,23 +23,28 @@ final class BufferQueue {
         private var isReleased = false
         private unowned let queue: BufferQueue
 
-        init(on queue: BufferQueue, for holder: BudgetHolder) {
+        public init(on queue: BufferQueue, for holder: BudgetHolder) {
             (self.queue, self.holder) = (queue, holder)
         }
 
-        var isWaiting: Bool { wantedBytes != nil }
+        public var isWaiting: Bool { wantedBytes != nil }
 
         /// Whether it overdraws while any other claim waits, or one of its own holder does.
-        var delaysOthers: Bool {
+        public var delaysOthers: Bool {
             isOverdrawn ? queue.hasWaiters : queue.waitingCounts[holder] != nil
         }
 
+        /// Whether it overdraws while a claim of another holder waits.
+        public var delaysOtherHolders: Bool {
+            isOverdrawn && queue.waitingCounts.keys.contains { $0 != holder }
+        }
+
         /// Whether the holder could reserve more, and whether it has used up even the headroom.
-        var hasRoom: Bool { queue.hasRoom(for: 0, of: holder) }
-        var isExhausted: Bool { !queue.account.hasRoom(for: holder) }
+        public var hasRoom: Bool { queue.hasRoom(for: 0, of: holder) }
+        public var isExhausted: Bool { !queue.account.hasRoom(for: holder) }
 
         /// Raises the reservation to `bytes`, or returns false and waits for that.
-        func reserve(_ bytes: Int) -> Bool {
+        public func reserve(_ bytes: Int) -> Bool {
             guard reserveIfFree(bytes) || queue.overdraw(by: self) else {
                 queue.enqueue(self, for: bytes)
                 return false
@@ -50,7 +54,7 @@ final class BufferQueue {
         }
 
         /// The same for memory that the caller can do without.
-        func reserveIfFree(_ bytes: Int) -> Bool {
+        public func reserveIfFree(_ bytes: Int) -> Bool {
             let extra = bytes - reservedBytes
             guard
                 bytes <= queue.smallBytes || extra <= 0 && !isWaiting
@@ -61,14 +65,14 @@ final class BufferQueue {
         }
 
         /// Records what is held now, whatever the budget has left; a small claim passes its overdraft on.
-        func settle(reserved: Int, unreserved: Int = 0) {
+        public func settle(reserved: Int, unreserved: Int = 0) {
             charge(reserved: reserved, unreserved: unreserved)
             guard isOverdrawn, reserved <= queue.smallBytes else { return }
             queue.overdrawn = nil
             queue.scheduleGrants()
         }
 
-        func transfer(to new: BudgetHolder) {
+        public func transfer(to new: BudgetHolder) {
             guard new != holder else { return }
             let (reserved, unreserved, wanted) = (reservedBytes, unreservedBytes, wantedBytes)
             queue.dequeue(self)
@@ -79,7 +83,7 @@ final class BufferQueue {
         }
 
         /// Ends the claim for good.
-        func release() {
+        public func release() {
             if isWaiting { queue.scheduleGrants() }
             queue.dequeue(self)
             settle(reserved: 0)
@@ -101,7 +105,7 @@ final class BufferQueue {
     }
 
     /// What any claim gets at once, so that small commands never wait for large ones.
-    var smallBytes: Int
+    public var smallBytes: Int
 
     private var account: BudgetAccount
     private let leavesHeadroom: Bool
@@ -117,7 +121,7 @@ final class BufferQueue {
     private var isScheduled = false
 
     /// `schedule` has `grant` called later; the headroom is for what cannot wait, and for other queues.
-    init(
+    public init(
         _ account: BudgetAccount,
         smallBytes: Int,
         leavesHeadroom: Bool,
@@ -127,13 +131,13 @@ final class BufferQueue {
         (self.leavesHeadroom, self.schedule) = (leavesHeadroom, schedule)
     }
 
-    var hasWaiters: Bool { !waiting.isEmpty }
+    public var hasWaiters: Bool { !waiting.isEmpty }
 
     /// Whether connections should give up the memory that they can spare.
-    var isShort: Bool { hasWaiters || !hasRoom(for: 0, of: .soleTenant) }
+    public var isShort: Bool { hasWaiters || !hasRoom(for: 0, of: .soleTenant) }
 
     /// It is also called at each tick, because other shards and ports free memory without notice.
-    func grant() {
+    public func grant() {
         isScheduled = false
         guard hasWaiters else { return }
         var (granted, refused) = ([Claim](), Set<BudgetHolder>())
