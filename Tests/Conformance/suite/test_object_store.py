@@ -50,6 +50,23 @@ def test_a_directory(tmp_path):
     assert "Not a directory" in check(f"--object-store={root}/kept/below", code=1).stderr
 
 
+def test_only_harmless_commands_default_to_the_local_nodes_store(tmp_path):
+    file, root = tmp_path / "martlet.yaml", tmp_path / "objects"
+    env = {"MARTLET_CONFIG": str(file)}
+    node = f"name: n1\ndata-dir: {tmp_path}/data\ncluster: n1=127.0.0.1:2380\n"
+    file.write_text(node)
+    assert "no object store is given" in check(env=env, code=64).stderr
+    file.write_text(f"{node}object-store: {root}\n")
+    note = f"using {root}, the object store in {file}"
+    done = check(env=env)
+    assert note in done.stderr and done.stdout.endswith(f"{root} works\n")
+    assert note in run(MARTLET, "object-store", "status", env=env, check=False).stderr
+    assert check(f"--object-store={tmp_path}/other", env=env).stdout.endswith("/other works\n")
+    for words in (["release", "a/b"], ["adopt", "0" * 32]):
+        done = run(MARTLET, "object-store", *words, "--yes", env=env, check=False)
+        assert done.returncode == 64 and "no object store is given" in done.stderr
+
+
 def test_s3_with_tls_and_an_awkward_prefix(s3):
     prefix = "a b+c%41/é&=;'(x)"
     s3.put(f"{prefix}/kept", b"data")
@@ -138,7 +155,6 @@ def test_failures_name_their_fix(s3, name):
         (s3.flags("a/../b"), {}, 64, "invalid prefix"),
         ([*flags, "--bytes=0"], {}, 64, "invalid size"),
         ([f"--object-store={s3.endpoint}"], {}, 64, "--object-store-endpoint URL"),
-        ([], {}, 64, "no object store is given"),
     ):
         assert text in check(*words, env=env, code=code).stderr
 

@@ -1,5 +1,8 @@
 /// A path, split into its directory and its last component.
 package struct FilePath {
+    /// The settings file of the package's service; see `Packaging/martlet.service`.
+    package static let installedSettings = "/etc/martlet/martlet.yaml"
+
     package var directory: String
     package var name: String
 

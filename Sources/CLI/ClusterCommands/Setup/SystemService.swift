@@ -5,7 +5,7 @@ import MartletNodeSettings
 
 /// The package's systemd service; see `Packaging/martlet.service`.
 enum SystemService {
-    static let settingsFile = "/etc/martlet/martlet.yaml"
+    static let settingsFile = FilePath.installedSettings
     static let dataDirectory = "/var/lib/martlet"
     static let markerFile = "/var/lib/martlet-marker/started"
     static let logCommand = "journalctl -u martlet -n 20"

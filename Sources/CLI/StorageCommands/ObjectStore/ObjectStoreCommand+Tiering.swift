@@ -29,7 +29,8 @@ extension ObjectStoreCommand {
             commandName: "status",
             abstract: "List the tiered topics in a store, and count its unencrypted segments.",
             discussion:
-                "It needs no running node, and exits with 1 for an unreadable manifest or an unused store."
+                "It needs no running node, and exits with 1 for an unreadable manifest or an unused store. "
+                + ObjectStoreOptions.localNodeHelp
         )
 
         @OptionGroup var output: OutputOptions
@@ -37,7 +38,7 @@ extension ObjectStoreCommand {
         @OptionGroup(title: "Wrapping keys") var keys: KeyOptions
 
         func run() async throws {
-            let catalog = try await store.use(isPatient: false) {
+            let catalog = try await store.use(isPatient: false, orLocalNode: true) {
                 try await TieredCatalog($0, wrappingKeys: keys.open())
             }
             let (topics, problems) = (catalog.topics, catalog.problems.sorted())
@@ -291,10 +292,13 @@ extension ObjectStoreCommand {
 extension ObjectStoreOptions {
     func use<Value>(
         isPatient: Bool = true,
+        orLocalNode: Bool = false,
         _ body: (any ObjectStore) async throws -> Value
     ) async throws -> Value {
         do {
-            return try await StorePatience.inCommand(if: isPatient) { try await body(try open()) }
+            return try await StorePatience.inCommand(if: isPatient) {
+                try await body(try open(orLocalNode: orLocalNode))
+            }
         } catch let error as ObjectStoreError {
             throw CommandFailure(CLIError(error))
         }

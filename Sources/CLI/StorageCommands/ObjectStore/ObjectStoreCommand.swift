@@ -18,7 +18,7 @@ struct ObjectStoreCommand: AsyncParsableCommand {
             abstract: "Test that a directory or bucket can do everything that Martlet needs.",
             discussion: """
                 Writes, reads, lists and deletes objects below a new 'check-…' prefix, and touches \
-                nothing else. It needs no running node.
+                nothing else. It needs no running node. \(ObjectStoreOptions.localNodeHelp)
                 """
         )
 
@@ -37,7 +37,7 @@ struct ObjectStoreCommand: AsyncParsableCommand {
 
         private func check() async throws {
             let size = try measuredSize()
-            let probe = ObjectStoreProbe(store: try store.open())
+            let probe = ObjectStoreProbe(store: try store.open(orLocalNode: true))
             let speed = try await probe.run(largeBytes: size) { output.step("ok  \($0)") }
             var result: OutputValue = ["location": .text(probe.store.location), "ok": .flag(true)]
             if let size {

@@ -8,6 +8,9 @@ import Synchronization
 
 /// The `--object-store…` settings of a node, for commands that open a store themselves.
 struct ObjectStoreOptions: ParsableArguments {
+    static let localNodeHelp =
+        "Without a store, it uses the one in the local node's settings: MARTLET_CONFIG, or else \(FilePath.installedSettings)."
+
     @Option(
         help: ArgumentHelp(
             "A directory, \(ObjectStoreSettings.bucketForms). By default MARTLET_OBJECT_STORE.",
@@ -47,15 +50,32 @@ struct ObjectStoreOptions: ParsableArguments {
         )
     }
 
-    func open() throws(CLIError) -> any ObjectStore {
-        guard let settings = try settings() else {
-            throw CLIError(
-                failure: "no object store is given",
-                cause: "neither --object-store nor MARTLET_OBJECT_STORE is set",
-                fix: "--object-store s3://BUCKET/PREFIX, or --object-store DIRECTORY"
-            )
+    /// `orLocalNode` is only for commands that change no existing object, since the user names no store.
+    func open(orLocalNode: Bool = false) throws(CLIError) -> any ObjectStore {
+        if let settings = try settings() { return try settings.open() }
+        if orLocalNode, let store = try Self.openLocalNodeStore() { return store }
+        throw CLIError(
+            failure: "no object store is given",
+            cause: "neither --object-store nor MARTLET_OBJECT_STORE is set"
+                + (orLocalNode ? ", and no local node's settings name one" : ""),
+            fix: "--object-store s3://BUCKET/PREFIX, or --object-store DIRECTORY"
+        )
+    }
+
+    private static func openLocalNodeStore() throws(CLIError) -> (any ObjectStore)? {
+        let environment = ProcessInfo.processInfo.environment
+        var path: String = environment["MARTLET_CONFIG"] ?? ""
+        if path.isEmpty {
+            path = FilePath.installedSettings
+            guard try TextFile.isReachable(path) else { return nil }
         }
-        return try settings.open()
+        let settings = try Settings(flags: ["--config", path], environment: environment)
+        let location: ObjectStoreSettings = try settings.nodeConfiguration().objectStore
+        // Under sudo, a check would leave a folder of root's in the node's data directory.
+        if case .embedded = location { return nil }
+        let store = try location.open()
+        Output.note("using \(store.location), the object store in \(path)")
+        return store
     }
 }
 
