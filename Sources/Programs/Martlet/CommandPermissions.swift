@@ -69,7 +69,7 @@ struct CommandPermissions {
                 ["keyspace import", "keyspace abort-import"], "write,alter",
                 [("keyspace", .firstArgument)]
             ),
-            (["produce"], "write", [topic]),
+            (["produce", "bench stream"], "write", [topic]),
             (["consume"], "read", [topic, ("group", .option("--group"))]),
             (["topic create"], "create", [topic]),
             (["topic describe"], "describe", [topic]),
@@ -99,6 +99,7 @@ struct CommandPermissions {
             (["cache get"], "read", [cacheKey]),
             (["cache set", "cache delete"], "write", [cacheKey]),
             (["cache keys", "cache status"], "describe", [cache]),
+            (["cache import"], "read,write", [cache]),
             (["cache flush"], "write,alter", [cache]),
         ]
     }
@@ -190,6 +191,8 @@ struct CommandPermissions {
         }
         switch line.path {
         case "cluster status": return [admin, .init("describe", on: [("keyspace", "default")])]
+        case "bench stream" where line.options["--op"] == ["consume"]:
+            return [.init("read", on: [("topic", first)])]
         case "keyspace compact" where first != nil:
             return [.init(row.operations, on: [("keyspace", first)])]
         // The denial does not reveal which subjects have the ID.
@@ -236,7 +239,9 @@ struct CommandPermissions {
 extension Denial.Need {
     fileprivate var subject: String {
         let names: [String] = resources.map { option, name in
-            let type = isForKeys ? "the keys that start with" : option.replacing("-", with: " ")
+            let noun: String = option.replacing("-", with: " ")
+            let plural: String = option == "keyspace" ? "keys" : "\(noun)s"
+            let type: String = isPrefix ? "the \(plural) that start with" : noun
             return name.map { "\(type) '\($0)'" } ?? "the \(type)"
         }
         let makesAdmin =
@@ -253,7 +258,7 @@ extension Denial.Need {
             name.map { Hints.verbatimOption("--\(option)", $0) } ?? " --\(option)"
         }
         // The names follow the connection's options, so that nothing in a key ends the command early.
-        return Hints.completed(start) + options.joined() + (isForKeys ? " --prefix" : "")
+        return Hints.completed(start) + options.joined() + (isPrefix ? " --prefix" : "")
     }
 }
 

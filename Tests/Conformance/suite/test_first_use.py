@@ -157,6 +157,8 @@ def follow_hint(denied, admin):
         (["kv", "del", "--prefix", "it", "--yes"], ""),
         (["kv", "txn"], 'value("a") = "1"\n\nput b 1\n\nget c1 c5\n\n'),
         (["query", "SELECT * FROM keys WHERE key = 'a'"], ""),
+        (["bench", "kv", "--count=2", "--op=txn"], ""),
+        (["bench", "kv", "--count=2", "--op=range", "--prepare"], ""),
     ],
 )
 def test_the_grant_for_keys_covers_no_others(site, name, words, text):
@@ -166,6 +168,45 @@ def test_the_grant_for_keys_covers_no_others(site, name, words, text):
     site.sync()
     user.cli(*words, input=text)
     assert user.cli("kv", "get", "secret", check=False).returncode == 77
+
+
+@pytest.mark.parametrize(("op", "other"), [("produce", "consume"), ("consume", "produce")])
+def test_the_grant_for_bench_stream_covers_one_operation(site, name, op, other):
+    admin = site.create_tenant(name)
+    admin.cli("topic", "create", "orders")
+    user = site.create_user(f"{name}/bob")
+    bench = "bench", "stream", "orders", "--count=1", "--op"
+    admin.cli(*bench, "produce")
+    follow_hint(user.cli(*bench, op, check=False), admin)
+    site.sync()
+    user.cli(*bench, op)
+    follow_hint(user.cli(*bench, other, check=False), admin)
+
+
+def test_the_grants_for_bench_run_cover_only_its_prefix(site, name, tmp_path):
+    admin = site.create_tenant(name)
+    user = site.create_user(f"{name}/bob")
+    (file := tmp_path / "workload.yaml").write_text(
+        "duration: 200ms\nrate: 50\noperations: {put: 1, produce: 1}\nkeys: {count: 5}\n"
+        "topics:\n  - {name: events, partitions: 1, groups: 1}\n"
+    )
+    bench = "bench", "run", file, "--prefix=load"
+    follow_hint(user.cli(*bench, check=False), admin)
+    site.sync()
+    user.cli(*bench)
+    for words in (["kv", "put", "loader", "v"], ["topic", "create", "loader"]):
+        assert user.cli(*words, check=False).returncode == 77
+
+
+def test_a_denied_import_prints_the_grant_that_lifts_it(site, name, tmp_path):
+    admin = site.create_tenant(name)
+    user = site.create_user(f"{name}/bob")
+    (file := tmp_path / "dump.rdb").write_bytes(b"REDIS0009\xfe\0\0\1k\1v\xff" + bytes(8))
+    load = "cache", "import", file, "--skip-existing", "--yes", "--accept=unverified-file"
+    follow_hint(user.cli(*load, check=False), admin)
+    site.sync()
+    wait_until(lambda: user.cli(*load, check=False).returncode == 0, "the import")
+    assert user.cli("cache", "flush", "--yes", check=False).returncode == 77
 
 
 @pytest.mark.parametrize(

@@ -36,11 +36,16 @@ extension Denial {
         /// Each with its option; the cluster has no name.
         package let resources: [(option: String, name: String?)]
 
-        /// Whether the names are `KEYSPACE:PREFIX`.
-        package private(set) var isForKeys = false
+        /// Whether the names are prefixes; a keyspace's is then `KEYSPACE:PREFIX`.
+        package private(set) var isPrefix = false
 
-        package init(_ operations: String, on resources: [(option: String, name: String?)]) {
+        package init(
+            _ operations: String,
+            on resources: [(option: String, name: String?)],
+            isPrefix: Bool = false
+        ) {
             (self.operations, self.resources) = (operations, resources)
+            self.isPrefix = isPrefix
         }
 
         /// The narrowest rule for ranges of keys, whose ends are as in etcd's requests.
@@ -54,9 +59,9 @@ extension Denial {
             let keyspace = keyspace ?? "default"
             let prefixes = Set(ranges.map { Self.prefix(covering: $0.key.array, $0.end.array) })
             self.operations = operations
-            isForKeys = !prefixes.contains("")
+            isPrefix = !prefixes.contains("")
             let names =
-                isForKeys
+                isPrefix
                 ? prefixes.compactMap(\.self).sorted().map { "\(keyspace):\($0)" } : [keyspace]
             resources = prefixes.contains(nil) ? [] : names.map { ("keyspace", $0) }
         }

@@ -96,10 +96,21 @@ struct BenchKV: AsyncParsableCommand {
             let report = try await Progress.during("running the benchmark") { try await load.run() }
             let summary = BenchReport(options: self, report: report)
             summary.value.show(as: output.format) { print(summary.text) }
+            let denied = Int(GRPCStatusCode.permissionDenied.rawValue)
+            if let count = report.refused[String(denied)] {
+                throw ClientError.refused(code: denied, "\(count) of the requests were denied")
+            }
             if report.errors > 0 { throw ExitCode.failure }
         } catch let error as ClientError {
-            throw await target.explain(error)
+            throw await target.explain(error).needing([need(in: target.keyspace)])
         }
+    }
+
+    private func need(in keyspace: String?) -> Denial.Need {
+        let operations: String =
+            op == .put ? "write" : op == .txn || prepare ? "read,write" : "read"
+        let keys = [(key: ByteSlice(KVLoad.keyPrefix), end: ByteSlice.empty)]
+        return Denial.Need(operations, onKeys: keys, in: keyspace)
     }
 
     /// Returns a password's token, and throws if a login is missing or rejected.

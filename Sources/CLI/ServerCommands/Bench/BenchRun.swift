@@ -1,6 +1,8 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletKafkaWire
+import MartletModel
 import MartletNodeSettings
 import MartletWorkloads
 
@@ -67,6 +69,7 @@ struct BenchRun: AsyncParsableCommand {
         defer { withExtendedLifetime(trap) {} }
         let meter = try NodeMeter(etcd: keys, urls: urls)
         let observer = BenchObserver(meter: meter)
+        let grants: [Denial.Need] = needs(of: workload, in: keys?.keyspace)
         let report: WorkloadReport
         do {
             report = try await Progress.during("starting") { try await run.run(observer) }
@@ -77,9 +80,11 @@ struct BenchRun: AsyncParsableCommand {
                 Output.note("interrupted before the measurement began, so there is no result")
                 throw ExitCode.interrupted
             }
-            if let error = error as? ClientError, let keys { throw await keys.explain(error) }
+            if let error = error as? ClientError, let keys {
+                throw await keys.explain(error).needing(grants)
+            }
             guard let error = error as? KafkaClientError, let kafka else { throw error }
-            throw await KafkaOptions.explain(error, kafka)
+            throw await KafkaOptions.explain(error, kafka).needing(grants)
         }
         let result = await WorkloadResult(
             file: file,
@@ -91,7 +96,41 @@ struct BenchRun: AsyncParsableCommand {
         )
         result.value.show(as: output.format) { result.printTables() }
         if keep { Output.note("kept the data under \(run.keyPrefix) and \(run.topicPrefix)") }
+        if let reason = Self.denial(in: report), let connection = keys?.connection ?? kafka {
+            throw connection.denied("operations were denied", cause: reason).needing(grants)
+        }
         if report.errors > 0 || observer.hasLeftovers { throw ExitCode.failure }
+    }
+
+    /// The reason under which the report counts denied operations, if it has any.
+    private static func denial(in report: WorkloadReport) -> String? {
+        let reasons: [String] = [
+            "etcdserver: permission denied", KafkaErrorCode.topicAuthorizationFailed.description,
+        ]
+        return reasons.first { reason in
+            report.operations.values.contains { $0.failures[reason] != nil }
+        }
+    }
+
+    /// The grants cover all of `--prefix`, because each run has another ID.
+    private func needs(of workload: Workload, in keyspace: String?) -> [Denial.Need] {
+        var all: [Denial.Need] = []
+        if workload.usesKeys {
+            let changes: [Workload.Operation] = [.put, .delete, .txn]
+            let writes = workload.keys.preloads || changes.contains { workload.share(of: $0) > 0 }
+            let keys = [(key: ByteSlice("\(prefix)/"), end: ByteSlice.empty)]
+            all.append(Denial.Need(writes ? "read,write" : "read", onKeys: keys, in: keyspace))
+        }
+        guard !workload.topics.isEmpty else { return all }
+        let hasGroups: Bool = workload.topics.contains { $0.groups > 0 }
+        let start: String = "\(prefix)-"
+        let cleanUp: String = keep ? "" : ",delete"
+        let onTopics: String = hasGroups ? "create,read,write" : "create,write"
+        all.append(Denial.Need(onTopics + cleanUp, on: [("topic", start)], isPrefix: true))
+        if hasGroups {
+            all.append(Denial.Need("read" + cleanUp, on: [("group", start)], isPrefix: true))
+        }
+        return all
     }
 
     private func workload(_ source: String) throws(CLIError) -> Workload {

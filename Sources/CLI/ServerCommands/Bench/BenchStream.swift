@@ -2,6 +2,7 @@ import MartletCLISupport
 import MartletNodeSettings
 import ArgumentParser
 import MartletClientCore
+import MartletKafkaWire
 import MartletStreams
 import MartletWorkloads
 
@@ -70,6 +71,10 @@ struct BenchStream: AsyncParsableCommand {
                 op == .produce ? try await load.produce() : try await load.consume()
             }
             value(report).show(as: output.format) { print(text(report)) }
+            let denied = KafkaErrorCode.topicAuthorizationFailed
+            if let count = report.refused[denied.description] {
+                throw KafkaClientError.refused(denied, "\(count) of the batches were denied")
+            }
             if report.errors > 0 { throw ExitCode.failure }
         }
     }
