@@ -11,7 +11,7 @@ struct ACLs: AsyncParsableCommand {
         abstract: "Add, list and remove ACLs, which say what a tenant's users may do.",
         discussion: """
             Once authentication is required, a request needs an ACL that allows it and none that \
-            denies it. ACLs do not apply to a tenant's admins.
+            denies it. A tenant's admins are bound only by deny rules.
               martlet acl add --allow bob --producer --topic orders
               martlet acl add --allow bob --consumer --topic orders --group billing
               martlet acl add --allow bob --operation read,write --keyspace default

@@ -119,7 +119,7 @@ function actions(tenant, onChanged) {
 
 async function editTenant(tenant, update) {
   const { elements, read } = await resourceFields("TenantUpdate", {
-    admins: { hint: 'Separated by commas, such as alice, "CN=bob,O=acme". ACLs do not apply to admins.' },
+    admins: { hint: 'Separated by commas, such as alice, "CN=bob,O=acme". Admins are bound only by deny rules.' },
     regions: { hint: "Separated by commas. Replicas outside them are moved." },
     suspended: null,
   }, tenant);
