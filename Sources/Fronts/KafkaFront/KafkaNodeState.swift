@@ -26,7 +26,7 @@ public final class KafkaNodeState: Sendable {
     /// Requests that are being served, such as fetches that wait for records.
     let pendingBudget: SharedBudget
 
-    /// Input that has arrived without a claim on the buffers: the last read before a pause, or all at a close.
+    /// Input without a claim on the buffers: small requests, the last read before a pause, and all at a close.
     let surplusBudget: SharedBudget
 
     let congestedJournals = CongestedJournals()

@@ -3,8 +3,9 @@ public enum Limits {
     /// Bytes of a request that never wait for buffers, and that are allocated before they arrive.
     static let smallRequestBytes = 64 * 1024
 
-    /// The time between searches for connections that keep buffers from others.
-    static let claimReviewNanoseconds: UInt64 = 1_000_000_000
+    /// While buffers are short: how often unfinished requests are checked, and how often in a row in vain.
+    static let inputReviewNanoseconds: UInt64 = 1_000_000_000
+    static let silentReviewsMax = 5
 
     /// Requests of one connection whose responses have not been sent.
     ///
@@ -69,7 +70,7 @@ public enum Limits {
     /// One fetch may take this fraction of the free response budget: 16 MiB of the default.
     static let responseBudgetShares = 32
 
-    /// How long a client may leave a response unread, or a request unfinished, while buffers are short.
+    /// How long a client may leave a response unread while the response budget is short.
     static let slowReaderNanoseconds: UInt64 = 5_000_000_000
 
     /// The first ID of idempotent producers, above those that transaction coordinators assign.

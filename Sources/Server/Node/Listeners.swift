@@ -29,7 +29,7 @@ final class Listeners: Sendable {
     private let policies: ListenerPolicy
     private let plaintext: PlaintextFallback?
     private let receiveBuffer: ReceiveBuffer
-    private let kafkaSocketBytes: Int32?
+    private let kafkaSocketBytes: Int?
 
     /// Set once the node stops listening, after which its fronts take no new connection.
     private let isClosed = Atomic(false)
@@ -44,7 +44,7 @@ final class Listeners: Sendable {
         policies: ListenerPolicy,
         plaintext: PlaintextFallback?,
         receiveBuffers: SharedBudget,
-        kafkaSocketBytes: Int32?
+        kafkaSocketBytes: Int?
     ) {
         self.kafkaSocketBytes = kafkaSocketBytes
         receiveBuffer = ReceiveBuffer(chargedTo: receiveBuffers)
@@ -113,8 +113,11 @@ final class Listeners: Sendable {
             for channel in channels where listener.service == .kafka {
                 channel.stopPacing(ifLoopback: channel.localAddress)
                 guard let kafkaSocketBytes else { continue }
-                try await channel.setOption(.socketOption(.so_rcvbuf), value: kafkaSocketBytes)
-                    .get()
+                try await channel.setOption(
+                    .socketOption(.so_rcvbuf),
+                    value: .init(kafkaSocketBytes)
+                )
+                .get()
             }
             return channels
         } catch {

@@ -69,15 +69,14 @@ import Testing
         #expect(broker.front.context.shared.bufferBudget.used == 0)
     }
 
-    @Test func clientsThatStopSendingAreClosedOnlyIfBuffersAreShort() throws {
+    @Test(arguments: [(1_000_000, 30), (60_000, 100)])
+    func aCrowdThatStopsSendingIsClosedAndOthersAreServed(length: Int, count: Int) throws {
         let broker = makeBroker()
-        let start = Array(request(of: 1_000_000).prefix(200_000))
-        let first = Client(broker)
-        try first.send(start)
-        broker.pass(milliseconds: 20_000)
-        #expect(first.isOpen)
+        let start = Array(request(of: length).prefix(min(200_000, length - 1)))
+        let patient = Client(broker, from: "10.0.0.2")
+        try patient.send(Array(request(of: 100_000).prefix(90_000)))
 
-        let silent = (0..<30).map { _ in Client(broker) }
+        let silent = (0..<count).map { _ in Client(broker, from: "10.0.0.1") }
         for client in silent { try client.send(start) }
         let small: APIVersionsResponse = try Client(broker).ask(APIVersionsRequest(), version: 0)
         #expect(small.errorCode == KafkaErrorCode.none)
@@ -85,8 +84,14 @@ import Testing
         try interleave([(large, request(of: 1_000_000))], to: broker)
         let answer: APIVersionsResponse? = try large.answer(version: 0, correlation: 1)
         #expect(answer?.errorCode == KafkaErrorCode.none)
-        #expect(!first.isOpen)
-        #expect(broker.evictionCount == 1 + silent.count { !$0.isOpen })
+        for _ in 0..<1_000 {
+            broker.pass(milliseconds: 100)
+            for client in silent { client.settle() }
+        }
+        #expect(patient.isOpen)
+        let shared = broker.front.context.shared
+        #expect(shared.bufferBudget.used + shared.surplusBudget.used < Self.bufferBytes)
+        #expect(broker.evictionCount == silent.count { !$0.isOpen })
     }
 
     @Test(arguments: [false, true]) func waitingInputIsDroppedOnlyByAFullNode(isFull: Bool) throws {

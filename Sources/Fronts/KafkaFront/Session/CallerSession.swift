@@ -54,7 +54,7 @@ final class CallerSession: FlushableSession {
     /// The buffers that are reserved for the next request to start.
     let claim: BufferQueue.Claim
 
-    /// Bytes of partial and backlogged requests that have arrived beyond the claim.
+    /// Bytes of partial and backlogged requests beyond the claim; a small request makes no claim.
     private(set) var surplusBytes = 0 {
         didSet { context.sessions.surplus.add(surplusBytes - oldValue, for: holder) }
     }
@@ -141,9 +141,11 @@ final class CallerSession: FlushableSession {
 
     /// Whether the incomplete request may be read further; if it must wait for buffers, their grant resumes it.
     func reserveInput() -> Bool {
-        guard backlog.isEmpty, claim.reserve(connection?.frames.heldBytes ?? 0) else {
-            return false
+        guard backlog.isEmpty else { return false }
+        guard let needed = connection?.frames.heldBytes, needed > Limits.smallRequestBytes else {
+            return true
         }
+        guard claim.reserve(needed) else { return false }
         if surplusBytes > 0 { countBytes() }
         return true
     }
@@ -361,7 +363,9 @@ final class CallerSession: FlushableSession {
         let needed = backlog.byteCount + (connection?.frames.heldBytes ?? 0)
         let received = backlog.byteCount + (connection?.frames.receivedBytes ?? 0)
         if needed < claim.reservedBytes { claim.settle(reserved: needed) }
-        surplusBytes = max(0, received - claim.reservedBytes)
+        // Most pages of a large buffer are untouched until its bytes arrive.
+        let resident = max(received, min(needed, Limits.smallRequestBytes))
+        surplusBytes = max(0, resident - claim.reservedBytes)
         pendingBytes = holder == .soleTenant ? 0 : replies.openBytes
         responseBytes = replies.waitingBytes + reservedBytes
     }

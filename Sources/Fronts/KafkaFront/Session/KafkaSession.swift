@@ -29,8 +29,8 @@ public final class KafkaSession: ProtocolSession {
     private var lastWrite = Instant.zero
     private var isReadPaused = false
 
-    /// When the client last completed ``Limits/smallRequestBytes`` of input, and what it has sent since.
-    private var progress = (at: Instant.zero, byteCount: 0)
+    /// The reviews since the client last made progress, and the input that has arrived meanwhile.
+    private var silence = (reviews: 0, byteCount: 0)
 
     /// Whether `writeReplies` is running; the channel may call back during it.
     private var isWriting = false
@@ -60,7 +60,6 @@ public final class KafkaSession: ProtocolSession {
     }
 
     public var acceptsInput: Bool {
-        if isReadPaused, channel?.isWritable == true { progress.at = context.now }
         isReadPaused =
             !(isWriting || caller.isClosing
             || channel?.isWritable == true && caller.canStartRequest && caller.reserveInput())
@@ -71,15 +70,15 @@ public final class KafkaSession: ProtocolSession {
     public func receive(_ bytes: UnsafeRawBufferPointer) {
         guard let now = caller.beginInput() else { return }
         lastActivity = context.now
-        progress.byteCount += bytes.count
-        if progress.byteCount >= Limits.smallRequestBytes || frames.heldBytes == 0 {
-            progress = (context.now, 0)
+        silence.byteCount += bytes.count
+        if silence.byteCount >= Limits.smallRequestBytes || frames.heldBytes == 0 {
+            silence = (0, 0)
         }
         context.counters.receivedBytes &+= UInt64(bytes.count)
         let limits = limits
         // Dispatching a request can close the session, which resets `frames`.
         var frames = exchange(&self.frames, with: RequestFrames())
-        frames.allocatesAhead = !context.sessions.requests.isShort
+        frames.allocatesAhead = context.sessions.hasSpareBuffers
         frames.bytesMax = caller.needsLogin ? limits.loginBytes : limits.requestBytes
         frames.produceBytesMax = context.shared.settings.produceBytesMax(
             for: caller.holder,
@@ -173,13 +172,20 @@ public final class KafkaSession: ProtocolSession {
         channel?.isWritable == false && context.now >= lastWrite + nanoseconds
     }
 
-    /// Whether the client has sent next to nothing for this long, although the node did not hold it up.
-    func isSilent(for nanoseconds: UInt64) -> Bool {
-        !isDisconnected && !isHeldUp && context.now >= max(progress.at, lastWrite) + nanoseconds
-    }
+    /// Whether the client has long sent next to nothing, although the node did not hold it up.
+    var isSilent: Bool { silence.reviews > Limits.silentReviewsMax }
 
-    private var isHeldUp: Bool {
-        caller.claim.isWaiting || isReadPaused && channel?.isWritable == true
+    /// Counts the client's silence, and passes on an overdraft that it does not use or that other tenants need.
+    ///
+    /// Counting reviews, and not time, keeps a pause of the node from being blamed on its clients.
+    func reviewInput() {
+        let claim = caller.claim
+        let isHeldUp =
+            isDisconnected || claim.isWaiting || isReadPaused && channel?.isWritable == true
+        silence.reviews = isHeldUp ? 0 : silence.reviews + 1
+        guard claim.delaysOtherHolders || claim.isOverdrawn && silence.reviews > 1 else { return }
+        claim.settle(reserved: 0)
+        caller.countBytes()
     }
 
     /// Enforces the idle and linger timeouts.
@@ -231,7 +237,7 @@ public final class KafkaSession: ProtocolSession {
                 && caller.startBackloggedRequest()
             guard byteCount > 0 else { return }
             context.counters.sentBytes &+= UInt64(byteCount)
-            lastWrite = context.now
+            (lastWrite, silence.reviews) = (context.now, 0)
             channel.flush()
         }
     }

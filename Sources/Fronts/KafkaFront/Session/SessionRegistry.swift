@@ -1,4 +1,5 @@
 internal import MartletController
+internal import MartletGroups
 internal import MartletModel
 internal import MartletNodeRuntime
 
@@ -90,6 +91,9 @@ final class SessionRegistry {
         shared.closeConnection()
     }
 
+    /// Whether a request's buffer may be allocated before its bytes arrive.
+    var hasSpareBuffers: Bool { !requests.isShort && !surplus.isHalfUsed }
+
     func scheduleFlush(_ session: CallerSession) { flushList.schedule(session) }
 
     func requestTick(for client: ClientConnection) { table.requestTick(for: client.slot) }
@@ -114,27 +118,15 @@ final class SessionRegistry {
         requests.grant()
         // No holder exceeds its share while half of the budget is free.
         guard requests.hasWaiters || buffers.isHalfUsed || surplus.isHalfUsed else { return }
-        if now >= nextReview {
-            nextReview = now + Limits.claimReviewNanoseconds
-            reviewClaims()
-        }
         var seen: Set<BudgetHolder> = []
         let holders = all.map(\.holder).filter { seen.insert($0).inserted }.map {
             (holder: $0, held: buffers.held(by: $0) + surplus.held(by: $0))
         }
         for (holder, _) in holders.sorted(by: { $0.held > $1.held }) { evictExcess(of: holder) }
-    }
-
-    /// Takes buffers back from clients that have stopped sending, and an overdraft from one that keeps other tenants waiting.
-    private func reviewClaims() {
-        for session in all where session.claim.reservedBytes > Limits.smallRequestBytes {
-            if session.connection?.isSilent(for: Limits.slowReaderNanoseconds) == true {
-                session.evict()
-            } else if session.claim.delaysOtherHolders {
-                session.claim.settle(reserved: 0)
-                session.countBytes()
-            }
-        }
+        guard now >= nextReview else { return }
+        nextReview = now + Limits.inputReviewNanoseconds
+        for session in all { session.connection?.reviewInput() }
+        for (holder, _) in holders { evictSilentClients(of: holder) }
     }
 
     /// Evicts connections on all shards if a holder has too much of what no claim limits.
@@ -151,39 +143,51 @@ final class SessionRegistry {
     private func evictExcess(of holder: BudgetHolder) {
         if buffers.available(to: holder) < 0 {
             let share = buffers.share(of: holder)
-            let claimed = max(0, buffers.load(of: holder) - responses.load(of: holder))
-            let left = max(share - claimed, share / 2)
-            evictLargest(of: holder, by: \.responseBytes, in: \.responses, beyond: left)
+            let left = max(share - claimedBytes(of: holder), share / 2)
+            if responses.localBytes > left / router.shardCount {
+                let held = responses.load(of: holder)
+                evictLargest(of: holder, by: \.responseBytes, from: held, to: left)
+            }
         }
         let pool = shared.settings.pools.connections
         guard pool.usedBytes > pool.limitBytes else { return }
-        evictLargest(
-            of: holder,
-            by: \.surplusBytes,
-            in: \.surplus,
-            beyond: surplus.share(of: holder)
-        )
+        let share = surplus.share(of: holder)
+        guard surplus.localBytes > share / router.shardCount else { return }
+        evictLargest(of: holder, by: \.surplusBytes, from: surplus.load(of: holder), to: share)
     }
 
-    /// Evicts the largest connections of the address that holds the most.
+    /// Clients that have stopped sending keep their requests while the holder uses less than half of its part.
+    private func evictSilentClients(of holder: BudgetHolder) {
+        let held = claimedBytes(of: holder) + surplus.load(of: holder)
+        let alone = holder.available(limit: buffers.limitBytes, used: 0, held: 0)
+        evictLargest(of: holder, by: \.inputBytes, from: held, to: alone / 2) {
+            $0.connection?.isSilent == true
+        }
+    }
+
+    private func claimedBytes(of holder: BudgetHolder) -> Int {
+        max(0, buffers.load(of: holder) - responses.load(of: holder))
+    }
+
+    /// Evicts the largest eligible connections of the address that holds the most.
     ///
     /// A shard evicts only while it holds more than an even part of the holder's share, and likewise an address.
     /// A client with small buffers is therefore served however many connections others fill.
     private func evictLargest(
         of holder: BudgetHolder,
         by size: KeyPath<CallerSession, Int>,
-        in account: KeyPath<SessionRegistry, BudgetAccount>,
-        beyond share: Int
+        from held: Int,
+        to share: Int,
+        where isEligible: (CallerSession) -> Bool = { _ in true }
     ) {
-        let held = { [self] in self[keyPath: account].load(of: holder) }
-        guard held() > share, self[keyPath: account].localBytes > share / router.shardCount else {
-            return
-        }
+        guard held > share else { return }
         var clients = sessionsByAddress(of: holder, by: size)
+        for index in clients.indices { clients[index].sessions.removeAll { !isEligible($0) } }
         var localBytes = clients.reduce(0) { $0 + $1.byteCount }
         // Freeing more than necessary amortizes the scan.
         let target = share / 8 * 7
-        while held() > target, localBytes > target / router.shardCount,
+        let localTarget = max(target / router.shardCount, localBytes - (held - target))
+        while localBytes > localTarget,
             let index = clients.indices.max(by: {
                 clients[$0].byteCount < clients[$1].byteCount
             }), let largest = clients[index].sessions.popLast()
@@ -240,4 +244,8 @@ extension BudgetAccount {
     fileprivate func share(of holder: BudgetHolder) -> Int {
         max(load(of: holder) + available(to: holder), limitBytes / 64)
     }
+}
+
+extension CallerSession {
+    fileprivate var inputBytes: Int { claim.reservedBytes + surplusBytes }
 }

@@ -10,8 +10,8 @@ extension NodeConfiguration {
     /// The kernel's receive buffer of a Kafka connection on a small node; nil lets it grow to megabytes.
     ///
     /// When a producer closes, SwiftNIO reads all of it at once, even if the session has paused.
-    var kafkaSocketBytes: Int32? {
-        memory.totalBytes < 1 << 30 ? Int32(memory.totalBytes / 512) : nil
+    var kafkaSocketBytes: Int? {
+        memory.totalBytes < 1 << 30 ? memory.totalBytes / 512 : nil
     }
 
     func kafkaFront(
