@@ -29,6 +29,9 @@ public final class KafkaNodeState: Sendable {
     /// Input without a claim on the buffers: small requests, the last read before a pause, and all at a close.
     let surplusBudget: SharedBudget
 
+    /// Produce requests in progress, beyond which those with acks=0 wait.
+    let producingBudget: SharedBudget
+
     let congestedJournals = CongestedJournals()
     let unsupportedRequests: UnsupportedRequestLog
     let log: Log
@@ -53,11 +56,14 @@ public final class KafkaNodeState: Sendable {
         tenantConnections = SharedBudget(limit: settings.tenantConnectionsMax)
         let pools = settings.pools
         bufferBudget = SharedBudget(limit: settings.bufferBytesMax, in: pools.connections)
-        let surplusBytes = settings.bufferBytesMax / 2
+        let surplusBytes = 2 * settings.bufferBytesMax
         surplusBudget = SharedBudget(
             limit: surplusBytes,
             in: pools.connections,
             atLeast: surplusBytes
+        )
+        producingBudget = SharedBudget(
+            limit: min(settings.bufferBytesMax / 2, Limits.producingBytesMax)
         )
         pendingBudget = SharedBudget(limit: settings.bufferBytesMax, in: pools.requests)
         responseBudget = SharedBudget(limit: settings.responseBytesMax, partOf: bufferBudget)

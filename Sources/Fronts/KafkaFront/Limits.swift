@@ -17,6 +17,9 @@ public enum Limits {
     /// It exceeds what a disk writes during one sync, so it does not limit a producer's throughput.
     static let unansweredBytesMax = 16 << 20
 
+    /// The same for a node's producers with acks=0: half of what a partition or a journal takes uncommitted.
+    static let producingBytesMax = 32 << 20
+
     /// Bytes of one connection's queued responses and disk reads at which it is no longer read.
     public static let queuedBytesMax = 8 << 20
 

@@ -128,6 +128,7 @@ def test_large_work_is_limited_by_the_smallest_node(make_cluster):
             api_of(cluster).post("query", {"sql": sql})
 
 
+@pytest.mark.long
 def test_the_elements_of_a_request_follow_the_memory(make_cluster):
     cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB")
     cache, broker = cache_of(cluster.nodes[0]), cluster.raw_kafka()
@@ -150,6 +151,7 @@ def test_the_elements_of_a_request_follow_the_memory(make_cluster):
         fetch_offsets(17_000)
 
 
+@pytest.mark.long
 def test_one_value_or_batch_follows_the_memory(make_cluster):
     cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB", "--max-request-bytes", "32MiB")
     cache, client = cache_of(cluster.nodes[0]), cluster.etcd()
@@ -174,6 +176,7 @@ def test_one_value_or_batch_follows_the_memory(make_cluster):
         client.put(b"k", bytes(2 * MIB + 100))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("acks", [0, -1])
 def test_a_producer_of_too_many_batches_at_once_delivers_them_all(make_cluster, acks):
     cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB")
@@ -197,14 +200,25 @@ def test_a_producer_of_too_many_batches_at_once_delivers_them_all(make_cluster, 
     assert [value for *_, value in found] == values
 
 
-@pytest.mark.parametrize("producers", [6, pytest.param(40, marks=pytest.mark.long)])
-def test_producers_without_acks_wait_for_buffers(make_cluster, producers):
-    cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB")
-    create_topic(cluster, "t", 6)
+@pytest.mark.parametrize(
+    "nodes, memory_mib, producers, partitions, codec",
+    [
+        (1, 128, 40, 6, "lz4"),
+        pytest.param(3, 128, 6, 6, "none", marks=pytest.mark.long),
+        pytest.param(3, 128, 40, 1, "none", marks=pytest.mark.long),
+        pytest.param(3, 1024, 80, 1, "none", marks=pytest.mark.long),
+    ],
+)
+def test_an_overloaded_node_keeps_records_without_acks(
+    make_cluster, nodes, memory_mib, producers, partitions, codec
+):
+    cluster = start_open(make_cluster(nodes, start=False), "--memory", f"{memory_mib}MiB")
+    create_topic(cluster, "t", partitions, config={"max.message.bytes": str(5 * MIB)})
     count = 240 // producers
     settings = {
         "acks": 0,
         "enable.idempotence": False,
+        "compression.type": codec,
         "message.max.bytes": 5 * MIB,
         "batch.size": 4 * MIB,
         "linger.ms": 100,
@@ -213,20 +227,17 @@ def test_producers_without_acks_wait_for_buffers(make_cluster, producers):
     def send(number):
         producer = Producer({"bootstrap.servers": cluster.bootstrap, **settings})
         for _ in range(count):
-            producer.produce("t", LARGE[:900_000], partition=number % 6)
+            producer.produce("t", LARGE[:900_000], partition=number % partitions)
         return producer.flush(120)
-
-    def stored():
-        reader = KafkaConsumer(bootstrap_servers=cluster.bootstrap)
-        with closing(reader):
-            return sum(reader.end_offsets([TopicPartition("t", index) for index in range(6)]).values())
 
     with ThreadPoolExecutor(producers) as pool:
         assert not any(pool.map(send, range(producers)))
-    wait_until(lambda: stored() == count * producers, "all records")
-    node = cluster.nodes[0]
-    assert node.metric("martlet_kafka_evictions_total") == 0
-    assert status_mib(node, "VmHWM") < 128 * MARGIN
+    with closing(KafkaConsumer(bootstrap_servers=cluster.bootstrap)) as reader:
+        every = [TopicPartition("t", index) for index in range(partitions)]
+        wait_until(lambda: sum(reader.end_offsets(every).values()) == 240, "all records")
+    for node in cluster.nodes:
+        assert node.metric("martlet_kafka_evictions_total") == 0
+        assert peak_mib(node) <= memory_mib * MARGIN
 
 
 def test_a_larger_value_of_a_node_that_had_more_memory_stays_readable(make_cluster):
@@ -303,6 +314,7 @@ def test_a_full_node_returns_what_it_deletes(make_cluster, key_bytes, count):
     assert peak_mib(cluster.nodes[0]) - before < 25
 
 
+@pytest.mark.long
 def test_a_response_that_a_full_node_can_never_hold_is_not_retriable(make_cluster):
     client = make_cluster(1, flags=["--memory", "128MiB"]).etcd()
     for number in range(46):

@@ -101,11 +101,11 @@ import Testing
         let other = Client(broker, from: "10.0.0.2")
         let whole = request(of: 100_000)
         try other.send(Array(whole.prefix(60_000)))
-        let flood = (0..<100).map { _ in Client(broker, from: "10.0.0.1") }
+        let flood = (0..<150).map { _ in Client(broker, from: "10.0.0.1") }
         for client in flood { try client.send(Array(request(of: 1_000_000).prefix(100_000))) }
         broker.pass(milliseconds: 50)
         #expect(flood.contains { !$0.isOpen } == isFull)
-        #expect((broker.front.context.shared.surplusBudget.used < Self.bufferBytes) == isFull)
+        #expect((broker.front.context.shared.surplusBudget.used < 3 * Self.bufferBytes) == isFull)
         #expect(other.isOpen)
     }
 

@@ -148,7 +148,10 @@ final class PartitionAppender: RequestHandler {
         }
         // An uncompressed batch must not overtake compressed ones of its partition.
         if produced.batch.needsCodec(under: rules) || validations.hasBatches(for: append.group) {
-            guard !validations.isFull(for: append.holder) else { throw .code(.kafkaStorageError) }
+            // Nobody would repeat a batch with acks=0, and its session has already waited for room.
+            if append.request.options.expectsResponse, validations.isFull(for: append.holder) {
+                throw .code(.kafkaStorageError)
+            }
             return validations.append(ValidationQueue.Entry(append: append, produced: produced))
         }
         let outcome = ProducedBatch.Outcome { () throws(BatchError) in

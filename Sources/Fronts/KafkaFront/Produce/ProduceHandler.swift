@@ -22,6 +22,7 @@ struct AppendOptions: Sendable {
 
     /// Whether `acks` is -1, which enforces `min.insync.replicas`.
     let requiresAllReplicas: Bool
+    let expectsResponse: Bool
 }
 
 struct AppendResult: Sendable {
@@ -75,13 +76,15 @@ struct ProduceHandler: RequestHandler {
         let options = AppendOptions(
             call: call,
             transactionalID: request.transactionalID.map(call.scope.storedID),
-            requiresAllReplicas: request.acks == -1
+            requiresAllReplicas: request.acks == -1,
+            expectsResponse: request.acks != 0
         )
-        let expectsResponse = request.acks != 0
         context.router.scatter(appends) { front, appends, completion in
             front.appender.append(appends, options, completion: completion)
         } completion: { (results: [AppendResult]) in
-            guard !expectsResponse else { return reply(response(results, layout), to: call) }
+            guard !options.expectsResponse else {
+                return reply(response(results, layout), to: call)
+            }
             // With acks=0, closing the connection is the only way to report an error.
             let error = results.first { $0.response.errorCode != .none }?.response.errorCode
             context.tracer.end(

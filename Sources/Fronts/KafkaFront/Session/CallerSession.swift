@@ -69,6 +69,11 @@ final class CallerSession: FlushableSession {
         didSet { context.sessions.pending.add(pendingBytes - oldValue, for: holder) }
     }
 
+    /// The same of a producer, for every tenant.
+    private var producingBytes = 0 {
+        didSet { context.sessions.producing.add(producingBytes - oldValue, for: holder) }
+    }
+
     /// An upper bound of the records that are being read from disk for this session.
     private var reservedBytes = 0
 
@@ -132,6 +137,7 @@ final class CallerSession: FlushableSession {
     }
 
     func accept(_ request: InboundRequest, arrivedAt: Instant) {
+        if request.api == .produce, !login.isRaw { isProducer = true }
         if backlog.isEmpty, canStartRequest, !mustWait(request) {
             start(request, arrivedAt: arrivedAt)
         } else {
@@ -213,7 +219,7 @@ final class CallerSession: FlushableSession {
             return false
         }
         let held = (surplusBytes, responseBytes)
-        (surplusBytes, responseBytes, pendingBytes) = (0, 0, 0)
+        (surplusBytes, responseBytes, pendingBytes, producingBytes) = (0, 0, 0, 0)
         holder = payer
         claim.transfer(to: payer)
         (surplusBytes, responseBytes) = held
@@ -222,7 +228,7 @@ final class CallerSession: FlushableSession {
 
     /// Reserves the next position in the response order, and returns its number.
     func beginRequest(_ api: KafkaAPI, byteCount: Int) -> UInt64 {
-        if api == .produce { isProducer = true }
+        if api == .produce { producingBytes += byteCount }
         return replies.open(byteCount: byteCount, isProduce: api == .produce)
     }
 
@@ -334,6 +340,10 @@ final class CallerSession: FlushableSession {
         {
             return BudgetDelay.requests.note()
         }
+        // The partitions and the journal reject what is beyond their limits, which such a producer would lose.
+        if context.sessions.isCrowded(for: holder), request.expectsNoResponse {
+            return BudgetDelay.requests.note()
+        }
         let scope = scope(of: login.identity(at: context.now))
         return gate.holds(request, of: scope, context.pipeline, at: context.now)
     }
@@ -367,6 +377,7 @@ final class CallerSession: FlushableSession {
         let resident = max(received, min(needed, Limits.smallRequestBytes))
         surplusBytes = max(0, resident - claim.reservedBytes)
         pendingBytes = holder == .soleTenant ? 0 : replies.openBytes
+        producingBytes = replies.openProduceCount > 0 ? replies.openBytes : 0
         responseBytes = replies.waitingBytes + reservedBytes
     }
 

@@ -25,6 +25,16 @@ enum InboundRequest {
         }
     }
 
+    /// Whether it is a Produce request with acks=0.
+    var expectsNoResponse: Bool {
+        guard api == .produce, case .frame(let bytes) = self else { return false }
+        var reader = KafkaReader(bytes, elementsMax: Limits.elementsOfRequestMax)
+        guard let header = try? KafkaRequestHeader(decoding: &reader) else { return false }
+        // The transactional ID comes first.
+        if header.version >= 3 { _ = try? reader.optionalText() }
+        return (try? reader.int16()) == 0
+    }
+
     /// For quotas, a missing client ID is the empty one.
     var clientID: ByteSlice {
         switch self {

@@ -27,6 +27,7 @@ final class SessionRegistry {
     private(set) var responses: BudgetAccount
     var pending: BudgetAccount
     var surplus: BudgetAccount
+    var producing: BudgetAccount
 
     /// The claims of incomplete requests on the buffers.
     let requests: BufferQueue
@@ -47,6 +48,7 @@ final class SessionRegistry {
         pending = BudgetAccount(shared.pendingBudget)
         responses = BudgetAccount(shared.responseBudget)
         surplus = BudgetAccount(shared.surplusBudget)
+        producing = BudgetAccount(shared.producingBudget)
         requests = BufferQueue(
             BudgetAccount(shared.bufferBudget),
             smallBytes: Limits.smallRequestBytes,
@@ -92,7 +94,14 @@ final class SessionRegistry {
     }
 
     /// Whether a request's buffer may be allocated before its bytes arrive.
-    var hasSpareBuffers: Bool { !requests.isShort && !surplus.isHalfUsed }
+    var hasSpareBuffers: Bool {
+        !requests.hasWaiters && buffers.usedBytes + surplus.usedBytes <= buffers.limitBytes / 2
+    }
+
+    /// Whether the holder's Produce requests in progress fill its share.
+    func isCrowded(for holder: BudgetHolder) -> Bool {
+        !producing.hasRoom(for: holder) && producing.load(of: holder) > 0
+    }
 
     func scheduleFlush(_ session: CallerSession) { flushList.schedule(session) }
 
@@ -117,7 +126,7 @@ final class SessionRegistry {
         abortSlowReaders()
         requests.grant()
         // No holder exceeds its share while half of the budget is free.
-        guard requests.hasWaiters || buffers.isHalfUsed || surplus.isHalfUsed else { return }
+        guard !hasSpareBuffers else { return }
         var seen: Set<BudgetHolder> = []
         let holders = all.map(\.holder).filter { seen.insert($0).inserted }.map {
             (holder: $0, held: buffers.held(by: $0) + surplus.held(by: $0))
@@ -234,8 +243,6 @@ final class SessionRegistry {
 }
 
 extension BudgetAccount {
-    fileprivate var isHalfUsed: Bool { usedBytes > limitBytes / 2 }
-
     fileprivate func load(of holder: BudgetHolder) -> Int {
         holder == .soleTenant ? usedBytes : held(by: holder)
     }
