@@ -18,9 +18,9 @@ from harness.tenants import Tenants
 CRASH_SIGNALS = {signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGSEGV, signal.SIGTRAP}
 # The modules that take long for their number of tests. Those that mostly wait alternate with the others.
 SLOW_MODULES = """
-    helm tiered_storage cloudformation share_groups operator cluster_size ansible_run backup install
-    released_data java_client sdk_coordination disk_reserve damage trash mirror encryption sdk_consumer
-    defaults_job
+    operator helm released_data kafka_clients backup tiered_storage terraform etcd_clients java_client
+    cluster_size job_queues securing mirror etcd_upkeep cluster_commands mirror_store share_groups recover
+    sdk_coordination demo encryption trash sdk_consumer
 """.split()
 _live_clusters = []
 

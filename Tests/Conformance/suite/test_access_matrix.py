@@ -183,6 +183,7 @@ def compare(seen, rows):
     assert not wrong, "\n".join(wrong)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_requests_are_metered_and_audited_and_end_with_their_login(site, protocol):
     site.create_tenant(protocol)

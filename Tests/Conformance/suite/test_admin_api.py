@@ -410,6 +410,7 @@ def test_a_produced_key_selects_the_partition_of_kafkas_client(tenants, acme, na
     assert acme.status("POST", path, {"value": {"data": "x"}, "partition": 4}) == 404
 
 
+@pytest.mark.long
 def test_groups(tenants, root, acme, name):
     topic = create_topic(tenants.acme, name)
     produce(tenants.acme, topic, [b"x"] * 10)

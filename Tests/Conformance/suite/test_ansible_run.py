@@ -9,6 +9,7 @@ from harness.hosts import LAN
 from test_ansible import FOUNDERS, Operator
 
 
+@pytest.mark.long
 @pytest.mark.timeout(900)
 def test_the_role_founds_a_secured_cluster(tmp_path):
     with LAN(tmp_path) as lan:

@@ -76,6 +76,7 @@ def test_etcdctl(app):
     assert app.admin.etcdctl("get", "other").stdout == "other\nsecret\n"
 
 
+@pytest.mark.long
 def test_librdkafka(app):
     config = dict(line.split("=", 1) for line in app.sections["Kafka, librdkafka"].splitlines())
     client = SimpleNamespace(kafka_config=lambda extra=None: config | (extra or {}))
@@ -100,6 +101,7 @@ def test_librdkafka(app):
         Producer(config | {"transactional.id": "other"}).init_transactions(60)
 
 
+@pytest.mark.long
 def test_java(app, java, tmp_path):
     (tmp_path / "client.properties").write_text(app.sections["Kafka, Java client"])
     java.run("ApplicationLogin", tmp_path / "client.properties", "shop")

@@ -135,6 +135,7 @@ def test_the_requested_number_of_replicas_is_compared(tenants, martlet):
         assert martlet("diff", text, account=admin) == "no changes\n"
 
 
+@pytest.mark.long
 def test_a_file_that_cannot_be_applied_changes_nothing(tenants, martlet):
     admin = tenants.create_tenant("strict")
     create_topic(admin, "wide", 2)

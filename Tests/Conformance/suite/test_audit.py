@@ -102,6 +102,7 @@ def test_tampering_with_an_export_is_detected(tenants, acme, tmp_path):
     assert verify(lines[2:], "--head", f"0:{json.loads(lines[0])['hash']}").returncode == 2
 
 
+@pytest.mark.long
 def test_usage_is_summed_over_the_nodes(tenants, name):
     globex = tenants.create_tenant("globex")
     create_topic(globex, name, partitions=3)
@@ -129,6 +130,7 @@ def test_usage_is_summed_over_the_nodes(tenants, name):
     assert json.loads(usage(tenants, "--to", "2020-01-01", "-o", "json")) == []
 
 
+@pytest.mark.long
 def test_the_chain_survives_its_leader(tenants, acme):
     cluster = tenants.cluster
     head = json.loads(audit(tenants, "verify", "-o", "json").stdout)["head"]

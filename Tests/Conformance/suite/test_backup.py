@@ -323,6 +323,7 @@ def test_damage_is_found_before_anything_changes(source, restored, how):
     assert "broken" not in topics(restored)
 
 
+@pytest.mark.long
 def test_an_interrupted_restore_stays_read_only_and_resumes(source, restored):
     command = ["restore", source.ids[-1], "--topic", "orders", "--as", "resumed"]
     with damaged(orders_chunk(source), "modified"):
@@ -371,6 +372,7 @@ def test_only_cluster_admins_start_jobs_and_they_are_audited(source):
     wait_until(lambda: wanted <= logged(), "the audit records")
 
 
+@pytest.mark.long
 def test_the_schedule_survives_its_node_and_expires_old_backups(make_cluster, tmp_path):
     flags = ["--backup-store", tmp_path, "--backup-interval", "1s", "--backup-keep", "2"]
     cluster = make_cluster(3, flags=[*flags, "--admin-api", "anonymous"])

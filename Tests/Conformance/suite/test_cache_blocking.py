@@ -53,6 +53,7 @@ def block(tenants, node, command):
     return connection
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("home", HOMES)
 def test_a_write_on_another_node_ends_each_wait(tenants, name, home):
     for number, (command, write, reply) in enumerate(WAITS):

@@ -232,6 +232,7 @@ def assert_one_is_closed(*connections):
     assert closed[0].recv(1) == b""
 
 
+@pytest.mark.long
 def test_a_stalled_client_makes_way_for_one_that_waits(site):
     node = site.nodes[0]
     with site.connect(node) as first, site.connect(node) as second, site.connect(node) as other:

@@ -207,6 +207,7 @@ def test_passwords_certificates_tokens_and_contexts(tenants, tmp_path, name):
     assert len(consume(root, name)) >= 16
 
 
+@pytest.mark.long
 def test_a_run_survives_the_leader_and_cleans_up_after_a_signal(make_cluster, tmp_path):
     cluster = make_cluster(3)
     # With a connection to every node, one of them breaks.

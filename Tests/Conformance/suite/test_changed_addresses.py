@@ -31,6 +31,7 @@ def restart_with(cluster, ports, names_joiners=False, flags=(), scheme="http"):
     assert wait_until(lambda: client.get(b"k"), "a read", ignore=grpc.RpcError) == b"v"
 
 
+@pytest.mark.long
 def test_founders_take_new_and_each_others_addresses(make_cluster):
     cluster = make_cluster(3)
     cluster.etcd().put(b"k", b"v")

@@ -242,6 +242,7 @@ def test_the_empty_prefix(single, name):
     assert single.cli("kv", "del", *everything, "--yes").stdout == "2\n"
 
 
+@pytest.mark.long
 def test_destructive_commands_preview_and_ask(degraded, name):
     degraded.cli("kv", "put", name, "v")
     degraded.cli("keyspace", "create", name)
@@ -365,6 +366,7 @@ def test_options_before_the_command_and_unknown_options(single, name):
     assert_error(mistyped, 64, "unknown option '--partition'", "'--partitions'")
 
 
+@pytest.mark.long
 def test_a_node_joins_a_cluster_whose_client_ports_have_another_ca(make_cluster):
     cluster = make_cluster(3, secured=True, start=False)
     peers = Authority(cluster.folder, "peers")

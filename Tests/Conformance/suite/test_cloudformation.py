@@ -116,11 +116,11 @@ class Stack:
         return Process(host.command(f"env {VARIABLES} bash /root/user-data"), f"{host.root}.boot.log")
 
 
-@pytest.mark.long
 def test_the_template_passes_cfn_lint():
     run(tool("machines", "cfn-lint"), "--include-checks=I", "--template", TEMPLATE, env=AWS, timeout=600)
 
 
+@pytest.mark.long
 def test_the_boot_script_founds_one_secured_cluster(tmp_path):
     with LAN(tmp_path) as lan:
         stack = Stack(lan)

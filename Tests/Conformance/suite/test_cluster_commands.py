@@ -103,6 +103,7 @@ def cluster(regional):
     return regional
 
 
+@pytest.mark.long
 def test_only_the_administrator_runs_the_commands(cluster):
     cluster.etcdctl("user", "add", f"reader:{PASSWORD}")
     for line in ADMIN_COMMANDS:
@@ -116,6 +117,7 @@ def test_only_the_administrator_runs_the_commands(cluster):
     assert "omit the keyspace" in refused.stderr
 
 
+@pytest.mark.long
 def test_keyspace_placement(cluster):
     def listed():
         return by_name(as_json(cluster, "keyspace list"))
@@ -146,6 +148,7 @@ def test_keyspace_placement(cluster):
     cli(cluster, "keyspace drop orders")
 
 
+@pytest.mark.long
 def test_topic_placement(cluster):
     cli(cluster, "topic create pinned -p 2 -r 1 --regions eu --leader-region eu")
     assert "mars" in cli(cluster, "topic set pinned --regions mars", code=1).stderr
@@ -202,6 +205,7 @@ def test_drain_pause_and_undrain(cluster):
     assert "no member 'n9'" in cli(cluster, "cluster drain n9", code=64).stderr
 
 
+@pytest.mark.long
 def test_health_and_a_stalled_move_with_a_node_down(cluster):
     create_topic(cluster, "wide", 4, 3)
     create_topic(cluster, "lone", 1, 1, {"placement.regions": "us"})
@@ -258,6 +262,7 @@ def test_health_and_a_stalled_move_with_a_node_down(cluster):
     wait_for_health(cluster, lambda report: report["healthy"], "the cluster to recover")
 
 
+@pytest.mark.long
 def test_health_without_a_quorum_for_a_password_user(cluster):
     for node in cluster.nodes[1:3]:
         node.kill()
@@ -268,6 +273,7 @@ def test_health_without_a_quorum_for_a_password_user(cluster):
     assert not any(node["safe_to_stop"] for node in report["nodes"])
 
 
+@pytest.mark.long
 def test_health_without_a_quorum_for_a_certificate(make_cluster):
     cluster = make_cluster(3, secured=True, client_certs=True, flags=["--rack", "only"])
     create_topic(cluster, "events", 1, 3)

@@ -96,6 +96,7 @@ def test_a_single_broker_cannot_override_a_setting(cluster, admin):
     assert stored(cluster) == {}
 
 
+@pytest.mark.long
 def test_existing_topics_follow_a_changed_default(cluster, admin, name):
     own = create_topic(cluster, name + "-own", config={"retention.ms": "-1", "max.message.bytes": "9000"})
     create_topic(cluster, name)
@@ -158,6 +159,7 @@ def test_bad_input_changes_nothing(cluster, words, code, message):
     assert stored(cluster) == {}
 
 
+@pytest.mark.long
 def test_settings_and_old_records_survive_a_restart(cluster, name):
     config(cluster, "set", "log.retention.ms=-1")
     create_topic(cluster, name)

@@ -1,5 +1,6 @@
 """A cluster grows, balances, heals and shrinks. test_scaling.py and test_node_removal.py have more cases."""
 
+import pytest
 from confluent_kafka.admin import AdminClient
 
 from harness import consume, create_topic, produce, wait_until
@@ -40,6 +41,7 @@ def test_replicas_follow_nodes_that_join_die_and_leave(make_cluster):
     assert sorted(message.value() for message in consume(cluster, "orders")) == sorted(values)
 
 
+@pytest.mark.long
 def test_a_skewed_load_is_spread(make_cluster):
     cluster = make_cluster(3)
     configure(cluster, 300)

@@ -120,6 +120,7 @@ def test_the_binary_serves_every_file(url, root):
             assert "require-trusted-types-for 'script'" in response.headers["Content-Security-Policy"]
 
 
+@pytest.mark.long
 def test_login_returns_to_the_requested_page(visitor, root, signing_key):
     page = visitor.page
     visitor.open("/users?search=root")
@@ -150,6 +151,7 @@ def test_login_returns_to_the_requested_page(visitor, root, signing_key):
     expect(page.locator("html")).to_have_css("color-scheme", "dark")
 
 
+@pytest.mark.long
 def test_a_proxy_serves_the_console_under_a_path(browser, tenants, root):
     proxy = PathProxy(tenants.cluster.nodes[0].http, "/tools/martlet", tenants.cluster.ca.issue("proxy"))
     with proxy, Console(browser, proxy.url + proxy.prefix) as console:
@@ -213,6 +215,7 @@ def test_nodes_are_drained_and_rebalancing_is_paused(console, tenants):
     expect(console.main).to_contain_text("Automatic rebalancing On")
 
 
+@pytest.mark.long
 def test_a_topic_is_created_changed_and_deleted(console, kafka, name):
     def partitions():
         topic = kafka.list_topics(timeout=30).topics.get(name)
@@ -261,6 +264,7 @@ def test_a_topic_is_created_changed_and_deleted(console, kafka, name):
     wait_until(lambda: partitions() == 0, "the deletion")
 
 
+@pytest.mark.long
 def test_records_are_paged_sought_and_filtered(console, root, name):
     create_topic(root, name, partitions=2)
     earlier = datetime.now(UTC) - timedelta(hours=1)
@@ -338,6 +342,7 @@ def export(console, fields):
     return Path(download.value.path())
 
 
+@pytest.mark.long
 def test_an_export_has_whole_records_and_no_formulas(console, root, name):
     create_topic(root, name)
     texts = ["=1+1", " @SUM(A1)", 'a,"b";c\n=2', "\ufeff" + "é" * 5000]
@@ -364,6 +369,7 @@ def test_an_export_has_whole_records_and_no_formulas(console, root, name):
     assert [json.loads(line)["offset"] for line in lines] == [2, 3]
 
 
+@pytest.mark.long
 def test_a_replay_is_previewed_and_continues_after_a_failure(console, root, name):
     target, small = create_topic(root, f"{name}-to", partitions=2), create_topic(root, f"{name}-small")
     create_topic(root, name, partitions=2)
@@ -387,6 +393,7 @@ def test_a_replay_is_previewed_and_continues_after_a_failure(console, root, name
     assert contents(root, target) == contents(root, name)
 
 
+@pytest.mark.long
 def test_a_replay_writes_each_record_once_although_responses_are_lost(console, root, name):
     target = create_topic(root, f"{name}-to", partitions=2)
     create_topic(root, name)
@@ -441,6 +448,7 @@ def test_dropping_a_system_keyspace_names_what_depends_on_it(console, root, name
     expect(console.dialog.get_by_role("button", name="Delete keyspace")).to_be_disabled()
 
 
+@pytest.mark.long
 def test_values_are_shown_exactly(console, root, name):
     create_topic(root, name)
     document = '{"z":12345678901234567890,"2":1.50,"z":[{},"\\u00e9,]"]}'
@@ -469,6 +477,7 @@ def test_values_are_shown_exactly(console, root, name):
     assert Path(download.value.path()).read_text() == large
 
 
+@pytest.mark.long
 def test_live_tail_is_bounded_and_ends_with_its_page(console, root, name):
     create_topic(root, name)
     values = console.column("Records", VALUE)
@@ -502,6 +511,7 @@ def test_live_tail_is_bounded_and_ends_with_its_page(console, root, name):
         console.follow("Settings")
 
 
+@pytest.mark.long
 def test_a_schema_is_checked_registered_and_compared(console, root, name):
     def text(**fields):
         return avro(**fields)["schema"]
@@ -612,6 +622,7 @@ def test_mirrors_are_listed_in_their_own_tenant(console, tenants, root, acme, na
     assert AdminAPI.of(acme).items("mirrors") == []
 
 
+@pytest.mark.long
 def test_offsets_are_reset_after_a_preview(console, root, name):
     create_topic(root, name)
     produce(root, name, [b"x"] * 10)
@@ -675,6 +686,7 @@ def test_a_field_that_is_added_to_a_resource_is_in_its_form(
     console.page.unroute("**/api/v1/openapi.json")
 
 
+@pytest.mark.long
 def test_keys_are_browsed_by_folder_and_watched(console, root, name):
     console.open("/keyspaces")
     console.click("Create keyspace")
@@ -822,6 +834,7 @@ def test_users_and_acls_take_effect_and_are_audited(console, tenants, acme):
     assert "authentication failed" in write_as_carol().stderr
 
 
+@pytest.mark.long
 def test_a_tenant_sees_only_its_own(visitor, tenants, root, acme, name):
     create_topic(root, name)
     for topic in ("public", "private"):
@@ -852,6 +865,7 @@ def test_a_tenant_sees_only_its_own(visitor, tenants, root, acme, name):
     assert consume(acme, "public") == []
 
 
+@pytest.mark.long
 def test_charts_open_with_the_history_of_their_own_tenant(console, tenants, root, acme):
     def history(account):
         return AdminAPI.of(account).get("traffic", history_ms=600_000)["history"]
@@ -875,6 +889,7 @@ def test_charts_open_with_the_history_of_their_own_tenant(console, tenants, root
     assert console.main.locator("path.line").first.get_attribute("d").count(",") >= len(samples)
 
 
+@pytest.mark.long
 def test_diagnostics_name_the_fix_and_collect_a_bundle(console):
     console.open("/diagnostics")
     expect(console.main.get_by_role("listitem").filter(has_text="n3").first).to_contain_text("Fix:")

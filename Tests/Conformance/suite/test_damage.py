@@ -50,7 +50,8 @@ def is_safe_to_stop(cluster, node):
     return cluster.cli("cluster", "health", "--node", node.name, check=False).returncode == 0
 
 
-@pytest.mark.parametrize("size", [REFERENCED, pytest.param(COPIED, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("size", [REFERENCED, COPIED])
 def test_two_damaged_replicas_repair_each_other_without_the_third(make_cluster, size):
     cluster = make_cluster(3, flags=FLAGS)
     first, second, lost = cluster.nodes
@@ -207,7 +208,8 @@ def test_a_repair_fits_on_a_disk_that_is_more_than_half_full(make_cluster):
     wait_for_repair(node)
 
 
-@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("size", [1, 3])
 def test_records_without_a_good_copy_are_named_and_given_up_on_request(make_cluster, size):
     cluster = make_cluster(size, flags=FLAGS)
     records = fill(cluster, "orders", COPIED)

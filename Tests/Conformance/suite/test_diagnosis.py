@@ -288,6 +288,7 @@ def test_no_quorum(tenants):
     assert "recovery.md#lost-quorum" in wait_for_checks(tenants.admin, expected, TOLERANT)["quorum"]["fix"]
 
 
+@pytest.mark.long
 def test_a_disk_that_fills_up(make_cluster):
     cluster = make_cluster(1, start=False)
     use_small_disk(cluster.nodes[0], 48)

@@ -66,6 +66,7 @@ def assert_recovers(cluster, node):
     assert len(consume(cluster, "other")) == 5
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("free_space", [delete_topic, shorten_retention])
 def test_one_small_disk_with_a_node_down(make_cluster, free_space):
     cluster = make_cluster(3, secured=True, start=False)
@@ -86,6 +87,7 @@ def test_one_small_disk_with_a_node_down(make_cluster, free_space):
     assert any("from the trash" in node.log for node in cluster.nodes) == (free_space is delete_topic)
 
 
+@pytest.mark.long
 def test_key_writes_reuse_the_reserve(make_cluster):
     cluster = make_cluster(1, start=False)
     node = cluster.nodes[0]
@@ -101,6 +103,7 @@ def test_key_writes_reuse_the_reserve(make_cluster):
     assert "disk full: rejecting writes" not in node.log
 
 
+@pytest.mark.long
 def test_partitions_continue_without_a_disk_that_another_program_filled(make_cluster):
     cluster = make_cluster(3, start=False)
     small = cluster.nodes[1]
@@ -122,6 +125,7 @@ def test_partitions_continue_without_a_disk_that_another_program_filled(make_clu
     assert len(consume(cluster, "topic")) == 33
 
 
+@pytest.mark.long
 def test_retention_reaches_a_follower_that_cannot_catch_up(make_cluster):
     cluster = make_cluster(3, start=False)
     small = cluster.nodes[1]

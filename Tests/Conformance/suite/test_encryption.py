@@ -223,6 +223,7 @@ def test_an_unencrypted_directory_and_invalid_settings_are_rejected(make_cluster
     assert "not a valid Vault address" in run(*show, "vault.invalid:8200", check=False).stderr
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not VAULT, reason="vault is not installed")
 def test_vault_wraps_the_keys_and_its_failures_change_nothing(make_cluster, stored):
     cluster = make_cluster(1, start=False)

@@ -94,6 +94,7 @@ def new_member(make_cluster):
     return lambda name: Member(cluster, name)
 
 
+@pytest.mark.long
 def test_kubeadm_grows_a_cluster_and_rewrites_its_flags(new_member):
     nodes = first, second, third = [new_member(f"cp{number}") for number in (1, 2, 3)]
     first.start()

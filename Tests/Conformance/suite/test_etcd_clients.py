@@ -19,7 +19,8 @@ def test_client(make_cluster: Callable, part: str) -> None:
         scenario(part).compare(checks, SYSTEM)
 
 
-@pytest.mark.parametrize("script", ["etcdctl", pytest.param("etcdctl_auth", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("script", ["etcdctl", "etcdctl_auth"])
 def test_etcdctl_script(make_cluster: Callable, script: str) -> None:
     etcdctl = scenario("etcdctl")
     with checking(make_cluster) as checks:

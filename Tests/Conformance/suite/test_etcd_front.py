@@ -110,6 +110,7 @@ def test_token_metadata_takes_precedence_over_authorization(cluster):
     assert fetch(cluster.nodes[0], "/v3/kv/range", {"key": b64("a")}, headers)[0] == 200
 
 
+@pytest.mark.long
 def test_probes_and_hasleader_without_a_quorum(make_cluster):
     node, other = make_cluster(2).nodes
     headers = {"Grpc-Metadata-Hasleader": "true"}

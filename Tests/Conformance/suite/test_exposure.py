@@ -143,6 +143,7 @@ def served(host):
     return {service for service, outcome in outcomes.items() if outcome == {False}}
 
 
+@pytest.mark.long
 def test_another_host_is_served_only_after_a_login(hosts):
     with hosts.node("--dev", *LISTENERS):
         martlet(hosts.own, "kafka", "topic", "create", "payroll")
@@ -206,6 +207,7 @@ def as_of_an_earlier_release(hosts):
     return file
 
 
+@pytest.mark.long
 def test_an_upgraded_directory_stays_open_until_the_setting_is_given(hosts):
     flags = "--name=n1", f"--cluster=n1={NODE}:2380", "--admin-api=anonymous", *LISTENERS
     assert "--allow-anonymous peer" in hosts.own.run(*hosts.command(*flags), check=False).stderr

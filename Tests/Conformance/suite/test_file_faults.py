@@ -522,6 +522,7 @@ def site(make_module_cluster):
     return site
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("operation", SAMPLE)
 def test_a_sample_of_calls(site, operation):
     """Interrupted calls and short transfers must change nothing; that run also counts the calls."""

@@ -85,6 +85,7 @@ def test_backups_are_read_from_the_local_node(network, tmp_path):
             assert backup in done.stdout + done.stderr
 
 
+@pytest.mark.long
 def test_every_command_looks_for_the_local_node(network, tmp_path):
     """No node runs, so a command must fail as it does when it is given that node's address."""
 
@@ -183,6 +184,7 @@ def test_the_grant_for_bench_stream_covers_one_operation(site, name, op, other):
     follow_hint(user.cli(*bench, other, check=False), admin)
 
 
+@pytest.mark.long
 def test_the_grants_for_bench_run_cover_only_its_prefix(site, name, tmp_path):
     admin = site.create_tenant(name)
     user = site.create_user(f"{name}/bob")
@@ -254,6 +256,7 @@ def test_every_denied_command_prints_a_grant_that_lifts_it(site, tmp_path):
         assert user.cli(*line.split(), check=False).returncode != 77, line
 
 
+@pytest.mark.long
 def test_prometheus_scrapes_with_a_password(site):
     scraper = site.create_user("prometheus")
 

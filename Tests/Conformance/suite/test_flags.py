@@ -233,6 +233,7 @@ def test_a_subscriber_gets_each_change_from_another_node(acme, api, name, tmp_pa
     assert api.send("GET", f"/api/v1/{route}/changes?wait_ms=20", headers={"If-None-Match": tag})[0] == 304
 
 
+@pytest.mark.long
 def test_the_console_edits_evaluates_and_rolls_back(acme, api, name):
     with chromium() as browser, Console(browser, api.url) as console:
         console.open("/flag-sets")

@@ -125,6 +125,7 @@ def test_a_skewed_load_is_spread_and_stays(make_cluster, replicas):
     wait_for_check(cluster, CHECK, "ok")
 
 
+@pytest.mark.long
 def test_doctor_names_a_hot_key_but_a_bundle_does_not(single, tmp_path):
     def bundled():
         path = tmp_path / f"{time.monotonic_ns()}.tar.gz"

@@ -269,6 +269,7 @@ def test_a_node_is_replaced_as_printed(site, page):
     assert site.nodes[3].wait(60) == 3 and "martlet join" in site.nodes[3].log
 
 
+@pytest.mark.long
 def test_other_ports_are_advertised_and_listeners_are_added(site):
     def moved(number):
         ports = {"etcd": 12379, "kafka": 19092, "peer": 2390}
@@ -326,6 +327,7 @@ def test_only_the_packaged_settings_are_replaced(site):
     fails(site.martlet("init", "--config", settings, check=False), 64, "--no-service")
 
 
+@pytest.mark.long
 def test_certificates_of_your_own_rsa_cas_renew_themselves(site):
     own = site.folder / "own"
     own.mkdir()

@@ -110,6 +110,7 @@ def files_under(folder):
     return sorted(str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_file())
 
 
+@pytest.mark.long
 @needs_root
 def test_debian_package_serves_and_keeps_its_data_through_a_purge(deb, root):
     dpkg(root, "--install", deb)

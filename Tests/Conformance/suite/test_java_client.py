@@ -12,5 +12,6 @@ def test_admin_calls_with_a_node_down(degraded, java, name):
     java.run("AdminCalls", degraded.java_properties(), name)
 
 
+@pytest.mark.long
 def test_producers_recover_from_timeouts_and_rebalances(degraded, java, name):
     java.run("TransactionRecovery", degraded.java_properties(), name)

@@ -21,7 +21,9 @@ QUICK_GROUPS = [
 ]
 
 
-@pytest.fixture(scope="module", params=[1, 3], ids=["1_node", "3_nodes"])
+@pytest.fixture(
+    scope="module", params=[1, pytest.param(3, marks=pytest.mark.long)], ids=["1_node", "3_nodes"]
+)
 def cluster(request: pytest.FixtureRequest, make_module_cluster: Callable) -> Iterator[Cluster]:
     with make_module_cluster(request.param) as made:
         made.cli("cluster", "config", "set", *QUICK_GROUPS)

@@ -6,29 +6,31 @@ import pytest
 
 from harness.scenarios import checking, scenario
 
-LONG = ["advertised", "bad_requests", "logins", "moves", "segments"]
+LONG = ["advertised", "bad_requests", "kcat", "logins", "moves", "segments"]
 
 
 @pytest.mark.parametrize(
-    "part", ["kcat", "racks", "pacing"] + [pytest.param(part, marks=pytest.mark.long) for part in LONG]
+    "part", ["racks", "pacing"] + [pytest.param(part, marks=pytest.mark.long) for part in LONG]
 )
 def test_scenario(make_cluster: Callable, part: str) -> None:
     with checking(make_cluster) as checks:
         scenario(part).compare(checks, "martlet")
 
 
+@pytest.mark.long
 def test_consumers_follow_leader_epochs_and_topic_ids(make_cluster: Callable) -> None:
     with checking() as checks:
         scenario("programs").run_client(checks, "epochs", "epochs_client.py", make_cluster(3).bootstrap)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("program", "kills", "up", "down"),
     [
         # Compactions begin every five seconds.
         ("compaction_kills_client", 6, 3, 1),
-        pytest.param("kills_client", 6, 0.5, 1.5, marks=pytest.mark.long),
-        pytest.param("bank_client", 9, 1, 1.5, marks=pytest.mark.long),
+        ("kills_client", 6, 0.5, 1.5),
+        ("bank_client", 9, 1, 1.5),
     ],
 )
 def test_nodes_are_killed(make_cluster: Callable, program: str, kills: int, up: float, down: float) -> None:

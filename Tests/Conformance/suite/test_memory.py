@@ -82,6 +82,7 @@ def test_a_node_with_more_replicas_than_fit_starts_and_warns(make_cluster):
     cluster.cli("keyspace", "create", "fits")
 
 
+@pytest.mark.long
 def test_recovery_of_a_long_journal_fits_a_small_budget(make_cluster):
     """The first run has enough record memory to leave all 300 MB in the journal only."""
     cluster = make_cluster(1, flags=["--record-memory-bytes", "1GiB"])

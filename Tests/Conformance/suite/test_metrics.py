@@ -240,6 +240,7 @@ def health(samples, topic):
     return tuple(samples.sum(name, topic=topic) for name in names)
 
 
+@pytest.mark.long
 def test_health_as_nodes_stop(site):
     cluster, orders = site.cluster, {"topic": "acme/orders"}
     wait_for(site, lambda now: (health(now, "acme/orders"), health(now, "acme/single")), ((0, 0), (0, 0)))
@@ -277,6 +278,7 @@ def page_of(node):
     return Samples(node.get("/metrics")[1])
 
 
+@pytest.mark.long
 def test_names_beyond_the_limit_share_a_series_that_never_falls(make_cluster):
     cluster = make_cluster(1, flags=["--metrics-max-names", "2"])
     node, records = cluster.nodes[0], "martlet_topic_produced_records_total"

@@ -140,6 +140,7 @@ def test_the_guide_to_leaving_kafka(operator, east, west):
     assert written[0].offset() == 100
 
 
+@pytest.mark.long
 def test_a_queue_keeps_its_settings_and_its_backlog(operator, east, west):
     create_topic(east, "orders")
     with load(east, ["orders"]) as more:

@@ -110,6 +110,7 @@ def test_a_switch_keeps_every_durable_key(operator, east, west):
     assert len(west.cli("keyspace", "list", "--partitions").stdout.split("_durable_")) == 5
 
 
+@pytest.mark.long
 def test_a_partition_that_was_copied_empty_gets_its_first_keys(operator, east, west):
     split(east, 2)
     operator.start(*KEYSPACES)
@@ -192,6 +193,7 @@ def test_the_store_fails_back(operator, east, west):
     assert wait_until(lambda: client(east).get("orders:new"), "the copy", ignore=UNAVAILABLE) == b"1"
 
 
+@pytest.mark.long
 def test_expiry_and_watches_do_not_hold_up_a_switch(operator, east, west):
     source = with_orders(east, 1)
     with source.pipeline(transaction=False) as writes:
@@ -441,6 +443,7 @@ UNCOPIED = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "kinds", [("user", "keyspace-acl"), pytest.param(UNCOPIED, marks=long)], ids=["short", "all"]
 )
@@ -464,6 +467,7 @@ def test_each_omission_stops_a_switch_until_the_target_has_it(operator, tenants,
     operator.cli("mirror", "promote", *BOTH, "--yes")
 
 
+@pytest.mark.long
 def test_unselected_data_and_volatile_keys_must_be_accepted(operator, east, west):
     produce(east, create_topic(east, "orders"), [b"one"])
     create_topic(east, "scratch")

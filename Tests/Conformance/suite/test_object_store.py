@@ -67,6 +67,7 @@ def test_only_harmless_commands_default_to_the_local_nodes_store(tmp_path):
         assert done.returncode == 64 and "no object store is given" in done.stderr
 
 
+@pytest.mark.long
 def test_s3_with_tls_and_an_awkward_prefix(s3):
     prefix = "a b+c%41/é&=;'(x)"
     s3.put(f"{prefix}/kept", b"data")
@@ -159,6 +160,7 @@ def test_failures_name_their_fix(s3, name):
         assert text in check(*words, env=env, code=code).stderr
 
 
+@pytest.mark.long
 def test_a_store_that_is_down_is_reported(s3, name):
     proxy = s3.proxy()
     proxy.mode = "503"

@@ -166,6 +166,7 @@ def test_suspension_closes_token_password_and_certificate_sessions(tenants, keys
     assert is_served(bystander)
 
 
+@pytest.mark.long
 def test_keys_are_rotated_and_survive_a_failing_server(make_cluster, keys):
     def is_accepted(key):
         try:

@@ -71,6 +71,7 @@ def started(account, sql):
             process.kill()
 
 
+@pytest.mark.long
 def test_a_query_reads_one_snapshot_while_a_node_dies(cluster, name):
     acme, padding = cluster.acme, "x" * 2000
     create_topic(acme, name, partitions=6)
@@ -91,6 +92,7 @@ def test_a_query_reads_one_snapshot_while_a_node_dies(cluster, name):
     assert [json.loads(line)["value"] for line in results[1]] == [padding * 4] * 100
 
 
+@pytest.mark.long
 def test_the_ten_largest_sections_of_debian_match_an_independent_count(acme):
     index = run("apt-cache", "dumpavail").stdout
     packages = []
@@ -109,6 +111,7 @@ def test_the_ten_largest_sections_of_debian_match_an_independent_count(acme):
     assert len(expected) == 10 and [f"{section} {count}" for section, count in found] == expected
 
 
+@pytest.mark.long
 def test_conditions_limit_the_bytes_read(acme, name):
     create_topic(acme, name, partitions=2, config={"retention.ms": "-1"})
     producer = Producer(acme.kafka_config({"batch.num.messages": 10, "enable.idempotence": True}))
@@ -167,6 +170,7 @@ def test_duckdb_reads_the_output_and_text_stays_text(acme, name, tmp_path):
     assert len(table.splitlines()) == 1 + len(texts) and "\x1b" not in table
 
 
+@pytest.mark.long
 def test_avro_values_are_json_in_the_cli_and_the_api(cluster, acme, name):
     schema = {"type": "record", "name": "Reading", "fields": [{"name": "celsius", "type": "int"}]}
     api = AdminAPI.of(acme)
@@ -189,6 +193,7 @@ def test_avro_values_are_json_in_the_cli_and_the_api(cluster, acme, name):
     assert denied.returncode == 77 and "raw_value" in denied.stderr
 
 
+@pytest.mark.long
 def test_a_query_has_its_callers_permissions(cluster, acme, name):
     create_topic(acme, name)
     produce(acme, name, [b"secret"])

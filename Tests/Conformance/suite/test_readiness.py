@@ -185,6 +185,7 @@ class Sweep:
                 node.start()
 
 
+@pytest.mark.long
 def test_a_sample_of_the_matrix_while_a_node_restarts(make_cluster):
     Sweep(make_cluster(3, secured=True, start=False), stride=6).restart()
 
@@ -391,6 +392,7 @@ def test_a_joining_member_needs_a_login_and_is_ready_once_it_votes(make_cluster)
         client.kv.Put(rpc.PutRequest(key=b"alone"), timeout=2)
 
 
+@pytest.mark.long
 def test_a_restarted_member_watches_from_now_and_rejects_expired_tokens(make_cluster):
     cluster = make_cluster(3, flags=["--auth-token-ttl", "3"])
     cluster.cli("keyspace", "create", "plain")

@@ -212,6 +212,7 @@ def writing(theirs, **login):
         thread.join()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("program", SERVERS)
 def test_a_mirror_applies_every_command_once(node, ours, operator, program, tmp_path):
     with server(program, tmp_path, "--repl-backlog-size", "32mb") as theirs:
@@ -242,6 +243,7 @@ def test_a_mirror_applies_every_command_once(node, ours, operator, program, tmp_
         assert_same(ours, theirs)
 
 
+@pytest.mark.long
 @needs_valkey
 def test_a_key_that_is_renewed_while_the_mirror_lags_survives(node, ours, operator, tmp_path):
     with server(VALKEY_SERVER, tmp_path, "--repl-diskless-sync", "no") as theirs:
@@ -262,6 +264,7 @@ def test_a_key_that_is_renewed_while_the_mirror_lags_survives(node, ours, operat
         assert_same(ours, theirs)
 
 
+@pytest.mark.long
 @needs_valkey
 def test_a_mirror_stops_instead_of_skipping_or_overwriting(node, ours, operator, tmp_path):
     def stops(mirror, cause):
@@ -291,6 +294,7 @@ def test_a_mirror_stops_instead_of_skipping_or_overwriting(node, ours, operator,
         assert not ours.exists("before")
 
 
+@pytest.mark.long
 @needs_valkey
 def test_tenants_move_with_tls_and_passwords(make_cluster, operator, tmp_path):
     tenants = with_cache(make_cluster(3, secured=True, start=False))

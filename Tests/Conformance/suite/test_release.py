@@ -49,6 +49,7 @@ def test_the_workflows_call_existing_targets_with_the_projects_toolchain():
         assert set(re.findall(r"swift:([\d.]+)", text)) == {toolchain}, workflow
 
 
+@pytest.mark.long
 def test_the_sbom_lists_what_is_linked(checkout, version):
     run("Packaging/sbom", cwd=checkout)
     (path,) = checkout.glob("dist/*.cdx.json")

@@ -43,11 +43,13 @@ def for_each_prefix(check):
         list(pool.map(check, PREFIXES))
 
 
-@pytest.mark.parametrize("size", [pytest.param(1, marks=pytest.mark.long), 3])
+@pytest.mark.long
+@pytest.mark.parametrize("size", [1, 3])
 def test_data_directories_of_the_first_release_open_whole(make_cluster, size):
     check_state(stored_cluster(make_cluster, FIRST, size).start(), manifest(FIRST, size)["state"])
 
 
+@pytest.mark.long
 def test_a_full_stop_upgrade_ignores_the_hold_and_a_member_that_is_down(make_cluster):
     cluster = stored_cluster(make_cluster, FIRST, flags=["--hold-feature-level"])
     *started, absent = cluster.nodes
@@ -66,7 +68,8 @@ def test_a_full_stop_upgrade_ignores_the_hold_and_a_member_that_is_down(make_clu
     assert cluster.etcd(absent).get(b"upgraded") == b"yes"
 
 
-@pytest.mark.parametrize("commit", [FIRST, pytest.param(THIRD, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("commit", [FIRST, THIRD])
 def test_keyspaces_migrate_to_value_files_in_place(make_cluster, commit):
     size, flags = 1 if commit == FIRST else 3, ["--value-cache-bytes", "1KiB"]
     cluster = stored_cluster(make_cluster, commit, size, client_certs=commit != FIRST, flags=flags)
@@ -274,6 +277,7 @@ def test_value_files_durable_rows_and_the_trash_open_whole(make_cluster):
     assert values(cluster, "cold") == [b"tiered"]
 
 
+@pytest.mark.long
 def test_a_backup_with_runs_of_versions_and_durable_rows_restores(make_cluster):
     cluster = make_cluster(1, start=False)
     node = stored.prepare(cluster)

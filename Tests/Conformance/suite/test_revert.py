@@ -111,6 +111,7 @@ def test_a_revert_is_one_revision(tenants, front):
     assert etcd.put(b"next", b"").header.revision == last + 2
 
 
+@pytest.mark.long
 def test_the_console_restores_deleted_keys(tenants):
     etcd = tenants.root.etcd()
     for key in (b"web/a", b"web/b", b"web/<i>"):

@@ -42,7 +42,8 @@ def saturate(cluster, topic, megabytes, node=None):
     cluster.cli("bench", "stream", topic, *shape, node=node, timeout=300)
 
 
-@pytest.mark.parametrize("megabytes", [128, pytest.param(2048, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("megabytes", [128, 2048])
 def test_saturating_producers_disrupt_nothing(make_cluster, name, megabytes):
     cluster = start(make_cluster, name)
     before = disruptions(cluster)

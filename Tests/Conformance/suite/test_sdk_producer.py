@@ -77,6 +77,7 @@ def test_acls_from_the_admin_api_apply_to_a_producer(tenants, name):
     scenario("grantAndRevokeWriting", tenants.acme, name, alice_password=alice.password)
 
 
+@pytest.mark.long
 def test_connections_reauthenticate_with_new_tokens(tenants, key, name, tmp_path):
     create_topic(tenants.acme, name)
     done = threading.Event()
@@ -100,6 +101,7 @@ def test_connections_reauthenticate_with_new_tokens(tenants, key, name, tmp_path
     assert numbers(consume(tenants.acme, name)) == list(range(int(re.search(r"records: (\d+)", output)[1])))
 
 
+@pytest.mark.long
 def test_a_throttled_producer_loses_nothing(tenants, name):
     slow = tenants.create_tenant("slow")
     create_topic(slow, name)
@@ -109,6 +111,7 @@ def test_a_throttled_producer_loses_nothing(tenants, name):
     assert numbers(consume(slow, name)) == list(range(60))
 
 
+@pytest.mark.long
 def test_a_killed_leader_neither_loses_nor_duplicates_records(make_cluster, name):
     cluster = make_cluster(3, secured=True)
     create_topic(cluster, name, partitions=2, replicas=3)

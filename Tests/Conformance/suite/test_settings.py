@@ -28,6 +28,7 @@ def etcd_settings(node):
     }
 
 
+@pytest.mark.long
 def test_etcd_flags_variables_and_yaml_form_one_cluster(make_cluster, monkeypatch, name):
     cluster = make_cluster(3, secured=True, start=False)
     monkeypatch.setattr(Node, "command", property(lambda node: [node.binary, "start", *node.flags]))

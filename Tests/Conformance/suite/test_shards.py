@@ -84,6 +84,7 @@ def test_nodes_with_different_shard_counts_form_a_cluster(make_cluster, name):
     assert_holds(cluster, name, "first", "second")
 
 
+@pytest.mark.long
 def test_connections_spread_over_the_shards(make_cluster):
     cluster, node = single_node(make_cluster, 3)
     with ExitStack() as stack:

@@ -53,6 +53,7 @@ def test_java_share_consumers_outlive_their_leader(tenants, acme, java, name):
     cluster.wait_for_brokers()
 
 
+@pytest.mark.long
 def test_the_first_jobs_of_an_added_partition_are_counted_and_delivered(acme, name):
     create_topic(acme, name, replicas=2)
     produce(acme, name, [b"before"])
@@ -65,6 +66,7 @@ def test_the_first_jobs_of_an_added_partition_are_counted_and_delivered(acme, na
     assert sorted(drain(acme, name, name, 4)) == [(b"0", 1), (b"0", 1), (b"1", 1), (b"1", 1)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("loss", ["deny-everyone", "deny-author", "delete-author"])
 def test_dead_letters_wait_while_their_author_may_not_write_them(tenants, acme, name, loss):
     dead = create_topic(acme, f"{name}-dead", replicas=2)
@@ -125,6 +127,7 @@ def test_a_restored_group_continues_at_its_first_unfinished_record(tenants, acme
     assert drain(acme, name, "copy", 2) == [(b"2", 1), (b"3", 1)]
 
 
+@pytest.mark.long
 def test_a_restore_keeps_the_author_of_dead_letters(tenants, name):
     owner = tenants.create_tenant("initech")
     dead = create_topic(owner, "dead", replicas=2)

@@ -22,6 +22,7 @@ def contents(*folders):
     return {path: path.read_bytes() for each in folders for path in find_paths(each, "*") if path.is_file()}
 
 
+@pytest.mark.long
 def test_every_writer_keeps_the_owner(make_cluster, tmp_path):
     cluster = make_cluster(1, start=False)
     (node,) = cluster.nodes

@@ -118,6 +118,7 @@ def test_invalid_input_is_explained(tenants, acme):
     assert "a\\x1b[2J" in added.stdout
 
 
+@pytest.mark.long
 def test_a_used_up_connections_quota_is_reported(tenants, name):
     tenants.admin.cli("tenant", "create", "initech", "--admin", "admin")
     tenants.sync()

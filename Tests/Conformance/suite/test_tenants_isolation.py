@@ -61,6 +61,7 @@ def test_java_client(tenants, admins, java):
         java.run("TenantCalls", admin.java_properties(), "java", name, reader.java_properties())
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not KUBE_APISERVER, reason="kube-apiserver is not installed")
 def test_kube_apiserver_needs_only_its_certificate(tenants, admins):
     path = "/api/v1/namespaces/default/configmaps"

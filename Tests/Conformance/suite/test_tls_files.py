@@ -105,6 +105,7 @@ def test_a_swapped_symlink_is_noticed(server):
     wait_for_certificate(server, "swapped")
 
 
+@pytest.mark.long
 def test_bad_files_keep_the_old_certificate_and_are_logged_once(server):
     install(server.ca.issue("good"), server.files)
     hang_up(server)
@@ -219,6 +220,7 @@ def test_sighup_during_startup_and_a_large_ca_bundle(make_cluster):
     run(MARTLET, "kv", "put", "a", "b", *flags, "--cert", cert, "--key", key)
 
 
+@pytest.mark.long
 def test_rotation_to_a_new_ca(make_cluster, name):
     cluster = make_cluster(3, secured=True, client_certs=True)
     old, new = cluster.ca, Authority(cluster.folder, "new-ca")

@@ -108,6 +108,7 @@ def test_delete_records_follows_the_cleanup_policy(degraded, name):
     assert wait_until(delete, "the new policy to apply", ignore=KafkaException) == 1
 
 
+@pytest.mark.long
 def test_retention_limits(degraded, name):
     undated = Partition(degraded, name + "-undated", {"retention.ms": "3600000"})
     brief = Partition(degraded, name + "-brief", {"retention.ms": "1000"})
@@ -122,6 +123,7 @@ def test_retention_limits(degraded, name):
     assert (undated.log_start, undated.offset(0), undated.offset(-3)) == (0, -1, -1)
 
 
+@pytest.mark.long
 def test_max_compaction_lag_counts_from_the_first_dirty_batch(degraded, name):
     partition = Partition(degraded, name, {"cleanup.policy": "compact", "max.compaction.lag.ms": "3600000"})
     old = now() - 7_200_000

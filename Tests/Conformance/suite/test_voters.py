@@ -31,6 +31,7 @@ def set_voters(cluster, count):
     wait_until(lambda: cluster.cli(*setting), "the feature level", ignore=AssertionError)
 
 
+@pytest.mark.long
 def test_every_listing_shows_a_standby(make_cluster):
     cluster = make_cluster(6, flags=["--shards", "1", "--admin-api", "anonymous"])
     expect_voters(cluster, 5)
