@@ -1,7 +1,10 @@
 /// The fixed limits of the Kafka front; the adjustable ones are in ``KafkaFrontSettings`` and `BrokerLimit`.
 public enum Limits {
-    /// Bytes of a request that never wait for buffers, and that are allocated before they arrive.
+    /// Bytes of a request that are allocated before they arrive, and that do not wait for buffers.
     static let smallRequestBytes = 64 * 1024
+
+    /// What does not wait however many connections there are.
+    static let smallRequestBytesMin = 8 * 1024
 
     /// While buffers are short: how often unfinished requests are checked, and how often in a row in vain.
     static let inputReviewNanoseconds: UInt64 = 1_000_000_000

@@ -293,6 +293,10 @@ final class Listeners: Sendable {
             if tls == nil, plaintext == nil { allowMoves(of: handler, on: channel, through: gate) }
             try pipeline.addHandler(handler)
         case .kafka:
+            // A session can pause only between two bursts of reads.
+            if kafkaSocketBytes != nil {
+                try channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
+            }
             let kafka = KafkaListener(
                 name: listener.name,
                 isEncrypted: tls != nil,

@@ -201,40 +201,41 @@ def test_a_producer_of_too_many_batches_at_once_delivers_them_all(make_cluster, 
 
 
 @pytest.mark.parametrize(
-    "nodes, memory_mib, producers, partitions, codec",
+    "nodes, memory_mib, producers, partitions, codec, size",
     [
-        (1, 128, 40, 6, "lz4"),
-        pytest.param(3, 128, 6, 6, "none", marks=pytest.mark.long),
-        pytest.param(3, 128, 40, 1, "none", marks=pytest.mark.long),
-        pytest.param(3, 1024, 80, 1, "none", marks=pytest.mark.long),
+        (1, 128, 40, 6, "lz4", 900_000),
+        pytest.param(3, 128, 6, 6, "none", 900_000, marks=pytest.mark.long),
+        pytest.param(3, 128, 40, 1, "none", 900_000, marks=pytest.mark.long),
+        pytest.param(3, 1024, 80, 1, "none", 900_000, marks=pytest.mark.long),
+        pytest.param(3, 128, 500, 1, "none", 40_000, marks=pytest.mark.long),
     ],
 )
 def test_an_overloaded_node_keeps_records_without_acks(
-    make_cluster, nodes, memory_mib, producers, partitions, codec
+    make_cluster, nodes, memory_mib, producers, partitions, codec, size
 ):
     cluster = start_open(make_cluster(nodes, start=False), "--memory", f"{memory_mib}MiB")
     create_topic(cluster, "t", partitions, config={"max.message.bytes": str(5 * MIB)})
-    count = 240 // producers
+    count = 216_000_000 // size // producers
     settings = {
         "acks": 0,
         "enable.idempotence": False,
         "compression.type": codec,
         "message.max.bytes": 5 * MIB,
-        "batch.size": 4 * MIB,
+        "batch.size": 4 * MIB if size > 64_000 else size,
         "linger.ms": 100,
     }
 
     def send(number):
         producer = Producer({"bootstrap.servers": cluster.bootstrap, **settings})
         for _ in range(count):
-            producer.produce("t", LARGE[:900_000], partition=number % partitions)
+            producer.produce("t", LARGE[:size], partition=number % partitions)
         return producer.flush(120)
 
     with ThreadPoolExecutor(producers) as pool:
         assert not any(pool.map(send, range(producers)))
     with closing(KafkaConsumer(bootstrap_servers=cluster.bootstrap)) as reader:
         every = [TopicPartition("t", index) for index in range(partitions)]
-        wait_until(lambda: sum(reader.end_offsets(every).values()) == 240, "all records")
+        wait_until(lambda: sum(reader.end_offsets(every).values()) == count * producers, "all records")
     for node in cluster.nodes:
         assert node.metric("martlet_kafka_evictions_total") == 0
         assert peak_mib(node) <= memory_mib * MARGIN

@@ -148,7 +148,9 @@ final class CallerSession: FlushableSession {
     /// Whether the incomplete request may be read further; if it must wait for buffers, their grant resumes it.
     func reserveInput() -> Bool {
         guard backlog.isEmpty else { return false }
-        guard let needed = connection?.frames.heldBytes, needed > Limits.smallRequestBytes else {
+        guard let needed = connection?.frames.heldBytes,
+            needed > context.sessions.requests.smallBytes
+        else {
             return true
         }
         guard claim.reserve(needed) else { return false }

@@ -78,6 +78,7 @@ final class SessionRegistry {
         guard let slot = table.insert(session) else {
             preconditionFailure("a shard has more connections than its node")
         }
+        divideBuffers()
         return ClientConnection(
             id: id,
             shard: router.shard,
@@ -91,6 +92,13 @@ final class SessionRegistry {
         table.remove(client.slot)
         client.markClosed()
         shared.closeConnection()
+        divideBuffers()
+    }
+
+    /// The requests that need no claim take half of the buffers, unless there are very many connections.
+    private func divideBuffers() {
+        let share = shared.settings.bufferBytesMax / 2 / router.shardCount / max(1, count)
+        requests.smallBytes = min(max(share, Limits.smallRequestBytesMin), Limits.smallRequestBytes)
     }
 
     /// Whether a request's buffer may be allocated before its bytes arrive.
