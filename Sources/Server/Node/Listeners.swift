@@ -245,6 +245,10 @@ final class Listeners: Sendable {
         tls: ServerTLS?,
         shard: ShardRuntime
     ) throws {
+        // A session can pause only between two bursts of reads.
+        if listener.service == .kafka, kafkaSocketBytes != nil {
+            try channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
+        }
         let service = listener.service.rawValue
         let gate = gates.gate(for: listener.service)
         try gate.admit(channel, on: service, of: shard)
@@ -293,10 +297,6 @@ final class Listeners: Sendable {
             if tls == nil, plaintext == nil { allowMoves(of: handler, on: channel, through: gate) }
             try pipeline.addHandler(handler)
         case .kafka:
-            // A session can pause only between two bursts of reads.
-            if kafkaSocketBytes != nil {
-                try channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
-            }
             let kafka = KafkaListener(
                 name: listener.name,
                 isEncrypted: tls != nil,
