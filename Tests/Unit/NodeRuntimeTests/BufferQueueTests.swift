@@ -44,6 +44,16 @@ import Testing
         #expect(overdrawn.delaysOtherHolders)
     }
 
+    @Test func holdersTakeTurnsAtTheOverdraft() {
+        let (_, overdrawn) = bench.fill()
+        let (own, other) = (bench.claim("own"), bench.claim("other", for: .tenant(TenantID(1))))
+        #expect(!own.reserve(500) && !other.reserve(500))
+        overdrawn.release()
+        #expect(bench.runScheduled() == ["other"])
+        other.release()
+        #expect(bench.runScheduled() == ["own"])
+    }
+
     @Test func claimsAreGrantedInOrderAndSmallOnesAtOnce() {
         let (full, _) = bench.fill()
         let (first, second, third) = (bench.claim("1"), bench.claim("2"), bench.claim("3"))

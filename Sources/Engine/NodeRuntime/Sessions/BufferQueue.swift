@@ -115,8 +115,12 @@ public final class BufferQueue {
         didSet {
             oldValue?.isOverdrawn = false
             overdrawn?.isOverdrawn = true
+            lastOverdrawer = overdrawn?.holder ?? lastOverdrawer
         }
     }
+
+    /// It does not overdraw twice in a row while others wait, however many claims it has queued.
+    private var lastOverdrawer: BudgetHolder?
     private let schedule: () -> Void
     private var isScheduled = false
 
@@ -148,7 +152,8 @@ public final class BufferQueue {
             let fits =
                 !refused.contains(claim.holder)
                 && hasRoom(for: bytes - claim.reservedBytes, of: claim.holder)
-            guard fits || overdrawn == nil else {
+            let hasTurn = claim.holder != lastOverdrawer || waitingCounts.count == 1
+            guard fits || overdrawn == nil && hasTurn else {
                 refused.insert(claim.holder)
                 index += 1
                 continue
@@ -157,6 +162,7 @@ public final class BufferQueue {
             claim.raise(to: bytes)
             granted.append(claim)
         }
+        if overdrawn == nil { scheduleGrants() }
         for claim in granted {
             // The call may release the claim, which drops the closure.
             let resume = claim.onGrant
