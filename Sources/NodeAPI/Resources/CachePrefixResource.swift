@@ -138,16 +138,18 @@ public struct CachePrefixResource: DeclaredResource, Equatable {
 
     public var name: String { prefix ?? "" }
 
-    /// The placement of each partition, in which the default count is left to grow with a small cluster.
-    public var policy: KeyspacePolicy {
-        KeyspacePolicy(
-            replicas: replicas == Self.defaultReplicas ? 0 : replicas ?? 0,
-            regions: regions ?? [],
-            leaderRegion: leaderRegion ?? ""
+    /// The fields of each partition's keyspace; the default count is left to grow with a small cluster.
+    public var partition: KeyspaceResource {
+        KeyspaceResource(
+            name: "",
+            replicas: replicas == Self.defaultReplicas ? 0 : replicas,
+            regions: regions,
+            leaderRegion: leaderRegion
         )
     }
 
-    public var hasPlacement: Bool { replicas != nil || regions != nil || leaderRegion != nil }
+    public var policy: KeyspacePolicy { partition.policy ?? KeyspacePolicy() }
+    public var hasPlacement: Bool { partition != KeyspaceResource(name: "") }
 
     /// Whether these are the settings that the empty prefix has until somebody changes them.
     public var isDefault: Bool {

@@ -62,6 +62,17 @@ public struct KeyspaceResource: DeclaredResource, CollectedResource, Equatable {
         return policy == KeyspacePolicy() ? nil : policy
     }
 
+    /// Gives the keyspace of this stored name the fields that are set, and keeps its others.
+    public func update(of name: String) -> SetKeyspacePolicyRequest {
+        SetKeyspacePolicyRequest(
+            name: name,
+            policy: policy ?? KeyspacePolicy(),
+            setReplicas: replicas != nil,
+            setRegions: regions != nil,
+            setLeaderRegion: leaderRegion != nil
+        )
+    }
+
     /// Removes the regions if they are those that the keyspace gets from its tenant without naming any.
     public mutating func omitRegions(inheritedFrom tenantRegions: [String]) {
         if regions.map(Set.init) == Set(tenantRegions) { regions = [] }

@@ -69,11 +69,7 @@ public struct TenantUpdate: DeclaredResource, Equatable {
     public var regions: [String]?
     public var suspended: Bool?
 
-    public init(admins: [String]? = nil, regions: [String]? = nil, suspended: Bool? = nil) {
-        self.admins = admins
-        self.regions = regions
-        self.suspended = suspended
-    }
+    public init(suspended: Bool? = nil) { self.suspended = suspended }
 
-    public func validate() throws(ManifestError) { try TenantResource(checked: values).validate() }
+    public func validate() throws(ManifestError) { try TenantResource(fieldsOf: self).validate() }
 }

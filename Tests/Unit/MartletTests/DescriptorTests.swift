@@ -20,7 +20,13 @@ private struct ExtendedKeyspace: DeclaredResource, ServedResource, Equatable {
     static let collection = KeyspaceResource.collection
     static let fields =
         KeyspaceResource.fields + [
-            ResourceField("idle_ms", .integer(10...99), .optional, "How long.", risk: "idle")
+            ResourceField(
+                "idle_ms",
+                .integer(10...99),
+                .optional,
+                "How long.",
+                flag: .init(isClearable: true)
+            )
         ]
 
     var name: String
@@ -147,6 +153,36 @@ private struct ExtendedKeyspace: DeclaredResource, ServedResource, Equatable {
             try ExtendedKeyspace(object) == ExtendedKeyspace(name: "a", regions: [], idleMs: 20)
         )
         #expect(try keyspace.state()["idle_ms"] == .integer(20))
+    }
+
+    @Test func anAddedFieldIsChangedAndClearedByAnUpdate() throws {
+        #expect(keyspace.changedValues(since: .init(name: "a", idleMs: 10)) == ["idle_ms": 20])
+        let cleared = try ExtendedKeyspace(["name": .string("a")], isUpdate: true)
+        #expect(cleared == ExtendedKeyspace(name: "a", regions: [], leaderRegion: "", idleMs: 0))
+        #expect(cleared.changedValues(since: keyspace) == ["idle_ms": 0])
+    }
+
+    /// The requests are written by hand, and would otherwise drop a new field silently.
+    @Test func eachMutableFieldReachesItsRequest() {
+        func check<Resource: DeclaredResource>(_ request: (Resource) -> some Equatable) {
+            for field in Resource.mutableFields {
+                let changed = Resource(checked: ["name": "a", field.name: field.emptyValue])
+                #expect(
+                    request(changed) != request(Resource(checked: ["name": "a"])),
+                    "\(field.name)"
+                )
+            }
+        }
+        check { (keyspace: KeyspaceResource) in keyspace.update(of: "a") }
+        check { (topic: TopicResource) in topic.update(since: .init(name: "a", settings: ["b": ""]))
+        }
+    }
+
+    /// This crashes if the descriptor has a field that the API does not report.
+    @Test func aTenantIsReadBackByItsDescriptor() {
+        let details = TenantDetails(TenantSummary(name: "a", admins: ["b"]))
+        let expected: [String: JSONValue] = ["admins": ["b"], "regions": [], "suspended": false]
+        #expect(TenantUpdate(fieldsOf: details).values == expected)
     }
 
     @Test func anAddedFieldIsInTheCustomResource() throws {

@@ -32,7 +32,7 @@ struct ManagedTenant {
             || desired.userQuotas != nil || desired.users != nil
         {
             guard let tenant = try await describe(client) else { return nil }
-            (state.resources.admins, state.resources.regions) = (tenant.admins, tenant.regions)
+            state.resources = TenantResource(fieldsOf: TenantDetails(tenant))
             state.resources.quotas = QuotaLimits(tenant.quotas)
             state.resources.userQuotas = tenant.quotasByUser
         }
@@ -257,7 +257,7 @@ struct ManagedTenant {
             try await client.execute(SetQuotasRequest(changing: quotas, tenant: name, user: user))
         case .createKeyspace(let keyspace):
             try await client.execute(CreateKeyspace(stored, policy: keyspace.policy))
-        case .updateKeyspace(let keyspace): try await client.update(keyspace, named: stored)
+        case .updateKeyspace(let keyspace): try await client.execute(keyspace.update(of: stored))
         case .dropKeyspace: try await client.execute(DropKeyspaceRequest(name: stored))
         case .deleteUser: try await client.execute(DeleteUserRequest(name: stored))
         case .addACL(let acl):

@@ -13,15 +13,6 @@ extension NodeClient: OperationExecutor {
     func execute<Operation: AdminOperation>(_ operation: Operation) async throws {
         _ = try await perform(operation)
     }
-
-    /// Sets the given quotas of a tenant or of one of its users, and removes those that are nil.
-    func update(
-        quotas: [String: UInt64?],
-        tenant: String,
-        user: String?
-    ) async throws -> TenantSummary {
-        try await perform(SetQuotasRequest(changing: quotas, tenant: tenant, user: user))
-    }
 }
 
 extension SetQuotasRequest {
@@ -78,7 +69,7 @@ extension OperationExecutor {
         let lists = UpdateTenantRequest(name, admins: tenant.admins, regions: tenant.regions)
         if isDryRun {
             try await execute(DryRun(lists))
-        } else if tenant.admins != nil || tenant.regions != nil {
+        } else if !TenantResource(fieldsOf: tenant).values.isEmpty {
             try await execute(lists)
         }
         guard let isSuspended = tenant.suspended else { return }
@@ -88,18 +79,6 @@ extension OperationExecutor {
         } else if isSuspended {
             try await execute(DryRun(suspension))
         }
-    }
-
-    func update(_ keyspace: KeyspaceResource, named name: String) async throws {
-        try await execute(
-            SetKeyspacePolicyRequest(
-                name: name,
-                policy: keyspace.policy ?? KeyspacePolicy(),
-                setReplicas: keyspace.replicas != nil,
-                setRegions: keyspace.regions != nil,
-                setLeaderRegion: keyspace.leaderRegion != nil
-            )
-        )
     }
 }
 

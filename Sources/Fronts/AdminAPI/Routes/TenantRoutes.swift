@@ -17,8 +17,8 @@ enum TenantRoutes {
         let quotas: QuotaLimits?
 
         func create(with client: NodeClient, as caller: Caller) async throws {
-            var tenant = TenantResource()
-            (tenant.admins, tenant.regions, tenant.quotas) = (admins, regions, quotas)
+            var tenant = TenantResource(fieldsOf: self)
+            tenant.quotas = quotas
             try await client.create(tenant, named: name)
         }
 
@@ -65,10 +65,8 @@ enum TenantRoutes {
             guard request["user"] != "" else {
                 throw APIError(.invalidRequest, "user must not be empty")
             }
-            let tenant = try await caller.client.update(
-                quotas: changes,
-                tenant: request.path(),
-                user: request["user"]
+            let tenant = try await caller.client.perform(
+                SetQuotasRequest(changing: changes, tenant: request.path(), user: request["user"])
             )
             return try .json(TenantDetails(tenant))
         }

@@ -96,13 +96,7 @@ struct PartitionKeyspaces: Sendable {
     func place(as wanted: CachePrefixResource, isDryRun: Bool) async throws {
         guard wanted.hasPlacement else { return }
         for record in isDryRun ? Array(existing.prefix(1)) : existing.reversed() {
-            let request = SetKeyspacePolicyRequest(
-                name: record.name,
-                policy: wanted.policy,
-                setReplicas: wanted.replicas != nil,
-                setRegions: wanted.regions != nil,
-                setLeaderRegion: wanted.leaderRegion != nil
-            )
+            let request = wanted.partition.update(of: record.name)
             try await perform(request, on: record.name, isDryRun: isDryRun)
         }
     }

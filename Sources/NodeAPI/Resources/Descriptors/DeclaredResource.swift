@@ -32,26 +32,20 @@ extension DeclaredResource {
         self = resource
     }
 
+    /// Copies the mutable fields from a request or a response that has a stored property for each.
+    public init(fieldsOf body: some Codable) {
+        self.init(
+            checked: Self.mutableFields.reduce(into: [:]) { $0[$1.name] = $1.value(in: body) }
+        )
+    }
+
     /// The fields that are set, by their names.
     public var values: [String: JSONValue] {
         Self.fields.reduce(into: [:]) { $0[$1.name] = self[$1] }
     }
 
     /// Nil if the field is not set.
-    public subscript(field: ResourceField) -> JSONValue? {
-        let label = field.camelCaseName
-        guard
-            let value = Mirror(reflecting: self).children.first(where: { $0.label == label })?.value
-        else { preconditionFailure("the field \(field.name) has no stored property") }
-        switch field.kind {
-        case .string: return (value as? String).map { .string($0) }
-        case .choice: return (value as? any RawRepresentable<String>).map { .string($0.rawValue) }
-        case .bool: return (value as? Bool).map { .bool($0) }
-        case .integer: return (value as? any BinaryInteger).map { .number($0.description) }
-        case .stringList, .stringSet: return (value as? [String]).map { .strings($0) }
-        case .stringMap: return (value as? [String: String]).map { .texts($0) }
-        }
-    }
+    public subscript(field: ResourceField) -> JSONValue? { field.value(in: self) }
 
     var rangeProblem: String? { Self.rangeProblem(in: values) }
 

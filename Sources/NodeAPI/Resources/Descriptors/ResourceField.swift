@@ -140,6 +140,23 @@ public struct ResourceField: Sendable {
         }
     }
 
+    /// The value of its stored property in `owner`; nil if that is not set.
+    func value(in owner: Any) -> JSONValue? {
+        let label = camelCaseName
+        guard
+            let value = Mirror(reflecting: owner).children.first(where: { $0.label == label })?
+                .value
+        else { preconditionFailure("\(type(of: owner)) has no stored property for \(name)") }
+        switch kind {
+        case .string: return (value as? String).map { .string($0) }
+        case .choice: return (value as? any RawRepresentable<String>).map { .string($0.rawValue) }
+        case .bool: return (value as? Bool).map { .bool($0) }
+        case .integer: return (value as? any BinaryInteger).map { .number($0.description) }
+        case .stringList, .stringSet: return (value as? [String]).map { .strings($0) }
+        case .stringMap: return (value as? [String: String]).map { .texts($0) }
+        }
+    }
+
     /// The value with which a change clears the field.
     public var emptyValue: JSONValue {
         switch kind {

@@ -1,4 +1,5 @@
 import MartletPKI
+import MartletResources
 
 /// Creates a cluster's admin password, and the CAs with which its nodes issue their certificates.
 ///
@@ -29,7 +30,7 @@ struct ClusterSecrets {
                         + "\(names.admin.name), with the username and password of a cluster admin"
                 )
             }
-            let login = ["username": "admin", "password": UserCredentials.generatePassword()]
+            let login = ["username": "admin", "password": UserResource.generatePassword()]
             try await client.create(.secret(names.admin, labels: names.labels, login))
         }
         let used = snapshot.observation.authorities

@@ -11,10 +11,8 @@ struct TenantReconciler: Reconciler {
 
     func reconcile(_ draft: inout Draft<TenantSpec>) async throws -> WorkResult {
         let (spec, name) = (try draft.object.decodedSpec.get(), draft.object.key.name)
-        var request = ApplyRequest(
-            Manifest(tenants: [try spec.resource(named: name)]),
-            prune: false
-        )
+        let desired = try spec.resource(named: name)
+        var request = ApplyRequest(Manifest(tenants: [desired]), prune: false)
         request.dryRun = true
         let tenant = draft.object
         let isSuspended = try await environment.withAdmin(of: directory.cluster(of: tenant)) {
@@ -22,10 +20,7 @@ struct TenantReconciler: Reconciler {
             _ in
             let preview = try await admin.apply(request)
             let approval = Result { try tenant.requireApproval(of: preview.plan) }
-            if case .success = approval, !preview.changes.isEmpty {
-                request.confirm(preview)
-                _ = try await admin.apply(request)
-            }
+            if case .success = approval { try await admin.apply(preview, of: desired) }
             // A suspension does not wait for the approval of other changes.
             let current = try await admin.tenant(name)?.suspended
             if let wanted = spec.suspended, wanted != current {

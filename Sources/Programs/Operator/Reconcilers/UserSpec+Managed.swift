@@ -16,7 +16,7 @@ extension UserSpec: ManagedSpec {
         if let key = credentials.sourceKey { source = try await client.get(Secret.self, key) }
         let password =
             try credentials.password(existing: existing, source: source)
-            ?? UserCredentials.generatePassword()
+            ?? UserResource.generatePassword()
         try await setRules(
             acls: desired.acls ?? [],
             quotas: desired.userQuotas?[name] ?? [:],

@@ -90,12 +90,8 @@ struct CachePrefixType: ResourceType {
         _ client: AdminClient
     ) async throws -> Object {
         var prefix = try resource(change.planned)
-        // Nil would keep them.
-        if prefix.mode == .durable {
-            (prefix.regions, prefix.leaderRegion) = (
-                prefix.regions ?? [], prefix.leaderRegion ?? ""
-            )
-        }
+        // Only a durable prefix has fields to clear.
+        if prefix.mode == .durable { prefix = try .init(change.planned, isUpdate: true) }
         try await client.set(prefix, in: prior.tenant, accepting: change.planned["accept"].strings)
         return try await client.cachePrefix(prefix.name, in: prior.tenant)?.state() ?? [:]
     }

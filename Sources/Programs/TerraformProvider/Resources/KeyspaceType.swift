@@ -41,11 +41,8 @@ struct KeyspaceType: CollectedType {
         from prior: Object,
         _ client: AdminClient
     ) async throws -> Object {
-        var keyspace = try KeyspaceResource(change.planned)
-        // Nil would keep the region.
-        keyspace.leaderRegion = keyspace.leaderRegion ?? ""
         var desired = TenantResource(name: prior.tenant)
-        desired.keyspaces = [keyspace]
+        desired.keyspaces = [try KeyspaceResource(change.planned, isUpdate: true)]
         try await client.converge(desired)
         return [:]
     }

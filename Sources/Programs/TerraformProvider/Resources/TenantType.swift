@@ -33,10 +33,7 @@ struct TenantType: ResourceType {
     }
 
     func read(_ state: Object, _ client: AdminClient) async throws -> Object? {
-        try await client.tenant(state.name).map {
-            try TenantUpdate(admins: $0.admins, regions: $0.regions, suspended: $0.suspended)
-                .state()
-        }
+        try await client.tenant(state.name).map { try TenantUpdate(fieldsOf: $0).state() }
     }
 
     func create(_ change: ResourceChange, _ client: AdminClient) async throws {

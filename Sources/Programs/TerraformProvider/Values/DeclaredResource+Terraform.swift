@@ -3,10 +3,14 @@ import MartletResources
 
 extension DeclaredResource {
     /// The resource with the known values of a configuration, a plan or a state.
-    init(_ object: Object) throws {
+    ///
+    /// An update keeps a field that is nil, so for one, a null that can be cleared becomes an empty value.
+    init(_ object: Object, isUpdate: Bool = false) throws {
         var values: [String: JSONValue] = [:]
         for field in Self.fields {
-            values[field.name] = object[field.name].json ?? field.placeholder
+            let clears = isUpdate && field.presence == .optional && field.flag.isClearable
+            values[field.name] =
+                object[field.name].json ?? (clears ? field.emptyValue : field.placeholder)
         }
         try self.init(values: values)
     }

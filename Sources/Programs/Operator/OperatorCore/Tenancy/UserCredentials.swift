@@ -24,8 +24,6 @@ public struct UserCredentials: Sendable {
     /// By name and not by UID, so that a User that is created again finds its retained Secret.
     private var owner: String { user.metadata.name }
 
-    public static func generatePassword() -> String { UserResource.generatePassword() }
-
     /// Returns nil if a password must be generated.
     ///
     /// The operator can read and write more Secrets than a User's author may, so it writes only a Secret
