@@ -141,7 +141,7 @@ struct CommandPermissions {
             )
         }
         let needs: [Denial.Need] =
-            denial.needs.isEmpty ? needs(of: line, denial, failure: error.failure) : denial.needs
+            denial.needs.isEmpty ? needs(of: line, denial) : denial.needs
         // No ACL lets a client change the cluster's own topics and keyspaces.
         let isImpossible = needs.contains { need in
             let readable = need.operations == "read" ? [SystemTopic.audit, SystemTopic.usage] : []
@@ -161,7 +161,8 @@ struct CommandPermissions {
         return CLIError(
             failure: error.failure,
             cause: "the command needs \(subjects); \(error.cause)",
-            fix: "an admin can grant it: \(grants); a deny rule wins: \(denial.listCommand)"
+            fix:
+                "unless '\(denial.listCommand)' shows a deny rule, an admin can grant it: \(grants)"
         )
     }
 
@@ -170,21 +171,16 @@ struct CommandPermissions {
         if case .fixed? = table[line.path]?.resources.first?.source { true } else { false }
     }
 
-    /// The table's entry, unless the command line or the node's message calls for another.
-    private static func needs(
-        of line: ParsedCommandLine,
-        _ denial: Denial,
-        failure: String
-    ) -> [Denial.Need] {
+    /// The table's entry, unless the command line or the denial calls for another.
+    private static func needs(of line: ParsedCommandLine, _ denial: Denial) -> [Denial.Need] {
         guard let row = line.pathAndGroups.lazy.compactMap({ table[$0] }).first else { return [] }
         let first: String? = line.arguments.first
         let key = [(key: ByteArgument(argument: first ?? "").slice, end: ByteSlice.empty)]
         let admin = Denial.Need("alter", on: [("cluster", nil)])
-        if let backing = failure.firstMatch(of: /access the key in keyspace ([a-z0-9-]+)/)?.1 {
-            guard line.path == "cache flush" else {
-                return [.init(row.operations, onKeys: key, in: String(backing))]
-            }
-            return [.init("write", on: [("keyspace", String(backing))])]
+        if let backing = denial.backingKeyspace {
+            guard isForAll(line) else { return [.init(row.operations, onKeys: key, in: backing)] }
+            let operations = line.path == "cache flush" ? "write" : row.operations
+            return [.init(operations, on: [("keyspace", backing)])]
         }
         if case .keys? = row.resources.first?.source {
             return [.init(row.operations, onKeys: key, in: denial.keyspace)]

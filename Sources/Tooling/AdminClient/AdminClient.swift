@@ -56,7 +56,7 @@ public actor AdminClient {
         let state: SessionState = try await call(AdminRequest(.GET, "session"))
         guard let tenant = state.tenant else {
             throw .rejected(
-                state.state == "disabled" ? .forbidden : .unauthenticated,
+                state.state == "disabled" ? .notSecured : .unauthenticated,
                 message: state.message ?? "the login was not accepted"
             )
         }

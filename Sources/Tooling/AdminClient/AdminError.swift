@@ -2,12 +2,14 @@ public import MartletClientCore
 
 /// Why a call of the admin API failed; its description contains no secret.
 public enum AdminError: Error, Sendable, Equatable {
-    /// The `code` of an error response.
+    /// The `reason` of an error response, or else its `code`.
     public enum Code: String, Sendable {
         case invalidRequest = "invalid_request"
         case notFound = "not_found"
         case tooLarge = "too_large"
         case unknownHost = "unknown_host"
+        case notSecured = "not_secured"
+        case tenantSuspended = "tenant_suspended"
         case unauthenticated, forbidden, conflict, throttled, unavailable, timeout
 
         /// Stands for `unavailable` if the request is a change that may have been made.

@@ -68,7 +68,7 @@ struct AdminResponse: Sendable {
     private struct Failure: Decodable {
         let code: String
         let message: String
-        let outcome: String?
+        let reason, outcome: String?
     }
 
     let node: Endpoint
@@ -79,7 +79,9 @@ struct AdminResponse: Sendable {
     func check(isChange: Bool = false) throws(AdminError) {
         guard !(200..<300).contains(status) else { return }
         let failure: Failure = try decode()
-        let code = AdminError.Code(rawValue: failure.code) ?? .other
+        let code =
+            [failure.reason, failure.code].compactMap { $0.flatMap(AdminError.Code.init) }.first
+            ?? .other
         let mayBeMade = isChange && code == .unavailable && failure.outcome != "not_executed"
         throw .rejected(mayBeMade ? .outcomeUnknown : code, message: failure.message)
     }

@@ -206,6 +206,7 @@ def test_an_unsecured_cluster_names_the_guide_to_its_admin_api(single):
     done = single.cli("backup", "create", check=False)
     assert_error(done, 77, "docs/operations/secure.md")
     assert "acl list" not in done.stderr
+    assert_error(single.cli("flag", "list", check=False), 77, "docs/operations/secure.md")
 
 
 def test_repeated_flags(single):

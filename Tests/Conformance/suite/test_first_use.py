@@ -146,7 +146,7 @@ def test_a_denial_prints_the_grant_that_lifts_it(site, name, command):
 def follow_hint(denied, admin):
     """Run the grants that a denied command printed."""
     assert denied.returncode == 77 and "the command needs" in denied.stderr, denied.stderr
-    grants = re.search("can grant it: (.*); a deny rule", denied.stderr)[1].split(" && ")
+    grants = re.search("can grant it: (.*)", denied.stderr)[1].split(" && ")
     for grant in grants:
         run(MARTLET, *shlex.split(grant)[1:], "--user", admin.login, env=admin.env)
 

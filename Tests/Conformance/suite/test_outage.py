@@ -1,13 +1,16 @@
 """The command line while one node, or every node, has no quorum."""
 
 import json
+import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import PASSWORD, USER, Process, wait_until
+from harness import MARTLET, PASSWORD, USER, Process, run, wait_until
 from harness.admin import add_http_listeners
 from harness.diagnosis import parse_checks, read_bundle, wait_for_check
-from harness.mistakes import Mistakes
+from harness.mistakes import Mistakes, has_quorum
+from test_cli_errors import COMMANDS, EXTRA, FILES, INPUT, UNAVAILABLE, options, required
 
 
 def secure_as_in_the_guide(cluster):
@@ -64,6 +67,34 @@ def test_a_survivor_is_diagnosed_with_a_password(mistakes, restarts, tmp_path):
     assert files["timeline.jsonl"] and files["nodes/n1/metrics.txt"]
     assert json.loads(files["manifest.json"])["complete"] is False
     assert shell.run("martlet doctor --password-file ../wrong-password", check=False).returncode == 77
+
+
+@pytest.mark.long
+def test_no_command_reports_a_lost_quorum_as_a_rejection(mistakes, tmp_path):
+    survivor, *others = mistakes.cluster.start().nodes
+    mistakes.shell.run("martlet topic create a --timeout 30")
+    for node in others:
+        node.kill()
+    wait_until(lambda: not has_quorum(survivor), "the quorum to be lost")
+
+    def attempt(name):
+        (folder := tmp_path / name).mkdir()
+        (folder / "file").write_text(FILES.get(name, ""), encoding="latin-1")
+        words = [*name.split(), *required(name), *EXTRA.get(name, "").split(), "--timeout", "8"]
+        return run(
+            MARTLET, *words, input=INPUT.get(name, ""), env=mistakes.shell.env, cwd=folder, check=False
+        )
+
+    endless = ("bench", "join", "top", "kv watch", "flag watch", "service watch", "service run")
+    names = [name for name in COMMANDS if {"--context", "--timeout"} <= set(options(name))]
+    names = [name for name in names if not name.startswith(endless)]
+    with ThreadPoolExecutor(32) as pool:
+        results = dict(zip(names, pool.map(attempt, names), strict=True))
+    outage = re.compile("no leader|LEADER_NOT_AVAILABLE|NOT_CONTROLLER|COORDINATOR|gRPC status 14")
+    rejected = {name: done.stderr for name, done in results.items() if done.returncode == 1}
+    assert {name: text for name, text in rejected.items() if outage.search(text)} == {}
+    for name in "kv get", "kv put", "topic create", "tenant list", "flag list", "schema list":
+        assert results[name].returncode == UNAVAILABLE, results[name].stderr
 
 
 @pytest.mark.long

@@ -46,9 +46,10 @@ struct CommandLineTests {
             CLIError(failure: "denied", cause: "", fix: ""),
             in: line.split(separator: " ").map(String.init)
         )
-        let grant: Substring? = explained?.fix.split(separator: ";").first
-        let start = "an admin can grant it: martlet acl add --tenant acme --allow bob "
-        #expect(grant.map(String.init) == rule.map { start + $0 })
+        let start =
+            "unless 'martlet acl list --tenant acme' shows a deny rule, an admin can grant it: "
+            + "martlet acl add --tenant acme --allow bob "
+        #expect(explained?.fix == rule.map { start + $0 })
     }
 
     @Test func suggestionsForAnAdminHaveNoLogin() {

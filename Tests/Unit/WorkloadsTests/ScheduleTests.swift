@@ -110,6 +110,7 @@ struct ScheduleTests {
         let puts = try #require(recorder.state.withLock { $0.operations[.put] })
         #expect(puts.retries == 1)
         #expect(puts.failures == ["denied": 1])
+        #expect(puts.denial == "denied")
         #expect(puts.completed == attempts.all.withLock { $0.count } - 2)
     }
 

@@ -44,37 +44,30 @@ extension Connection {
     }
 
     private func explain(_ code: AdminError.Code, _ message: String) -> CommandFailure {
-        let (exit, cause, fix): (ExitCode, String, String)
-        switch code {
-        case .unauthenticated: return loginFailed
-        case .throttled: return throttled(message)
-        case .forbidden, .unknownHost:
-            (exit, cause) = (.denied, "the node denied the request")
-            guard let advice = advice(onDenial: code, message) else {
-                return denied(message, cause: cause)
-            }
-            fix = advice
-        case .timeout, .outcomeUnknown: return outcomeUnknown(message)
-        case .unavailable:
-            (exit, cause) = (.unavailable, "a node or its quorum did not answer")
-            fix = "try again, or check the cluster: \(statusCommand)"
-        case .invalidRequest, .notFound, .tooLarge, .conflict, .other:
-            (exit, cause, fix) = (
-                .failure, "the cluster rejected the request", "correct the input, and try again"
+        func refused(fix: String) -> CommandFailure {
+            CommandFailure(
+                .denied,
+                failure: message,
+                cause: "the node denied the request",
+                fix: fix
             )
         }
-        return CommandFailure(exit, failure: message, cause: cause, fix: fix)
-    }
-
-    /// The API has one code for missing rights and for denials that no ACL can lift; nil for the former.
-    private func advice(onDenial code: AdminError.Code, _ message: String) -> String? {
-        if code == .unknownHost {
-            return "set \(settings.endpointsOption) to the node's IP address"
+        return switch code {
+        case .unauthenticated: loginFailed
+        case .throttled: throttled(message)
+        case .forbidden: denied(message, cause: "the node denied the request")
+        case .unknownHost: refused(fix: "set \(settings.endpointsOption) to the node's IP address")
+        case .notSecured:
+            refused(fix: "set up TLS and an admin as docs/operations/secure.md describes")
+        case .tenantSuspended: refused(fix: "ask a cluster admin to resume the tenant")
+        case .timeout, .outcomeUnknown: outcomeUnknown(message)
+        case .unavailable: unavailable(message)
+        case .invalidRequest, .notFound, .tooLarge, .conflict, .other:
+            CommandFailure(
+                failure: message,
+                cause: "the cluster rejected the request",
+                fix: "correct the input, and try again"
+            )
         }
-        if message.contains("cluster secure") {
-            return "set up TLS and an admin as docs/operations/secure.md describes"
-        }
-        if message.hasSuffix("is suspended") { return "ask a cluster admin to resume the tenant" }
-        return nil
     }
 }

@@ -23,6 +23,8 @@ extension Connection {
         case .loginFailed: return loginFailed
         case .rejected(let text) where RedisErrorCode(of: text) == .loginRequired:
             return loginRequired
+        case .rejected(let text) where RedisErrorCode(of: text) == .clusterDown:
+            return unavailable(error.description)
         case .rejected(let text):
             return CommandFailure(
                 RedisErrorCode(of: text) == .permissionDenied ? .denied : .failure,

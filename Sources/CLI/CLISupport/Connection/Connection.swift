@@ -49,6 +49,16 @@ package struct Connection: Sendable {
         )
     }
 
+    /// The node has responded that the cluster cannot serve the request now; every protocol reports it so.
+    func unavailable(_ message: String) -> CommandFailure {
+        CommandFailure(
+            .unavailable,
+            failure: message,
+            cause: "a node or its quorum did not answer",
+            fix: "try again, or check the cluster: \(statusCommand)"
+        )
+    }
+
     /// The node has responded, but cannot tell whether the request took effect.
     func outcomeUnknown(_ message: String) -> CommandFailure {
         CommandFailure(

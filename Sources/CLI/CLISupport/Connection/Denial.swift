@@ -1,4 +1,5 @@
 import MartletClientCore
+import MartletMirroring
 package import MartletModel
 import NIOSSL
 
@@ -12,6 +13,9 @@ package struct Denial: Sendable {
 
     /// The keyspace that the connection selected.
     package let keyspace: String?
+
+    /// The keyspace behind a cache key, if its ACLs denied the request rather than the cache's.
+    package var backingKeyspace: String?
 
     /// What the command found out that it needs, if its command line does not tell.
     package var needs: [Need] = []
@@ -102,6 +106,7 @@ extension Connection {
             fix: "use another --user, or ask an admin to check: \(denial.listCommand)"
         )
         failure.denial = denial
+        failure.denial?.backingKeyspace = RedisErrorCode.deniedKeyspace(in: message)
         return failure
     }
 

@@ -59,7 +59,13 @@ package struct EtcdTarget {
         if error.reason == .unauthenticated, connection.access.token != nil {
             return connection.loginFailed
         }
-        if error.reason == .throttled { return connection.throttled(message) }
+        switch error.reason {
+        case .throttled: return connection.throttled(message)
+        case .noLeader, .unavailable: return connection.unavailable(message)
+        case .outcomeUnknown, .timedOut, .proposalTimedOut:
+            return connection.outcomeUnknown(message)
+        default: break
+        }
         let isOwn = status.origin == .martlet
         if isOwn, error.reason == .invalid, let (tenant, local) = keyspace.flatMap(TenantName.split)
         {
@@ -83,14 +89,11 @@ package struct EtcdTarget {
                 fix: "upgrade the nodes; to see their versions: \(connection.statusCommand)"
             )
         }
-        let isTimeout = status.reason == .proposalTimedOut
         let verdict = status.reason.outcome == .executed ? "applied" : "rejected"
         return CommandFailure(
-            error.isDenial ? .denied : isTimeout ? .timedOut : .failure,
+            error.isDenial ? .denied : .failure,
             failure: status.parts.failure,
-            cause: isTimeout
-                ? "the cluster did not answer in time, so a write may still take effect"
-                : "the server \(verdict) the request (gRPC status \(status.code))",
+            cause: "the server \(verdict) the request (gRPC status \(status.code))",
             fix: status.parts.fix ?? advice(status)
         )
     }

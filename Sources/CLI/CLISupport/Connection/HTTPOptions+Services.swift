@@ -83,22 +83,23 @@ extension Connection {
         case .loginRequired(let node): return await explain(AdminError.loginRequired(node))
         case .notServed(let node, let status):
             return await explain(AdminError.notAdminAPI(node, status: UInt(status)))
-        case .rejected(let response, _, let message) where error.isOutcomeUnknown:
+        case .disabled(let message):
+            return await explain(AdminError.rejected(.notSecured, message: message))
+        case .rejected(let response, _, let message):
+            let details = try? response.decode(ErrorDetails.self)
             // With several nodes, an earlier attempt may have had another outcome.
-            let outcome = try? response.decode(ErrorOutcome.self).outcome
-            let isRefused = outcome == "not_executed" && addresses.count == 1
-            let code = isRefused ? Self.code(of: error) : .outcomeUnknown
+            let isRefused = details?.outcome == "not_executed" && addresses.count == 1
+            let known = details?.reason.flatMap(AdminError.Code.init) ?? Self.code(of: error)
+            let code = error.isOutcomeUnknown && !isRefused ? .outcomeUnknown : known
             return await explain(AdminError.rejected(code, message: message))
-        case .rejected(_, _, let message), .disabled(let message):
-            return await explain(AdminError.rejected(Self.code(of: error), message: message))
         case nil:
             if error.code == .invalidResponse { return invalidResponse(error.message) }
             return await explain(AdminError.rejected(Self.code(of: error), message: error.message))
         }
     }
 
-    private struct ErrorOutcome: Decodable {
-        let outcome: String
+    private struct ErrorDetails: Decodable {
+        let reason, outcome: String?
     }
 
     private static func code(of error: MartletError) -> AdminError.Code {

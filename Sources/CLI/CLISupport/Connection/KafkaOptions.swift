@@ -37,13 +37,18 @@ package struct KafkaOptions: ParsableArguments {
         }
     }
 
+    /// The topic that the message of a `KafkaClientError` quotes; the error has no field for it.
+    package static func topic(in message: String) -> String? {
+        message.split(separator: "'").dropFirst().first.map(String.init)
+    }
+
     /// Suggests a similar topic name.
     package static func unknownTopic(
         _ message: String,
         _ client: KafkaClient
     ) async -> CommandFailure {
         let topics = try? await client.metadata(of: nil).topics.compactMap(\.name?.text)
-        let named = message.split(separator: "'").dropFirst().first.map(String.init) ?? ""
+        let named = topic(in: message) ?? ""
         guard topics?.contains(named) != true else {
             return CommandFailure(
                 failure: message,
@@ -93,8 +98,12 @@ package struct KafkaOptions: ParsableArguments {
                 message,
                 cause: "no ACL allows the request on the \(deniedResource(code) ?? "")"
             )
-        case .refused(.requestTimedOut, let message), .refused(.networkException, let message):
+        case .refused(.requestTimedOut, let message), .refused(.networkException, let message),
+            .refused(.notEnoughReplicasAfterAppend, let message):
             connection.outcomeUnknown(message)
+        case .refused(let code, let message)
+        where code.isRetriable && !retriableRejections.contains(code):
+            connection.unavailable(message)
         case .refused(let code, let message):
             CommandFailure(
                 failure: message,
@@ -113,6 +122,11 @@ package struct KafkaOptions: ParsableArguments {
         case .invalidResponse(let reason): connection.invalidResponse(reason)
         }
     }
+
+    /// Kafka calls these retriable, although they are also the response of a healthy cluster.
+    private static let retriableRejections: [KafkaErrorCode] = [
+        .corruptMessage, .unknownTopicOrPartition, .listenerNotFound,
+    ]
 
     /// The kind of resource that an authorization error is about; nil for any other error.
     private static func deniedResource(_ code: KafkaErrorCode) -> String? {

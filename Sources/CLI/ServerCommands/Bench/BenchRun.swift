@@ -1,7 +1,6 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
-import MartletKafkaWire
 import MartletModel
 import MartletNodeSettings
 import MartletWorkloads
@@ -96,20 +95,12 @@ struct BenchRun: AsyncParsableCommand {
         )
         result.value.show(as: output.format) { result.printTables() }
         if keep { Output.note("kept the data under \(run.keyPrefix) and \(run.topicPrefix)") }
-        if let reason = Self.denial(in: report), let connection = keys?.connection ?? kafka {
+        if let reason = report.operations.values.compactMap(\.denial).min(),
+            let connection = keys?.connection ?? kafka
+        {
             throw connection.denied("operations were denied", cause: reason).needing(grants)
         }
         if report.errors > 0 || observer.hasLeftovers { throw ExitCode.failure }
-    }
-
-    /// The reason under which the report counts denied operations, if it has any.
-    private static func denial(in report: WorkloadReport) -> String? {
-        let reasons: [String] = [
-            "etcdserver: permission denied", KafkaErrorCode.topicAuthorizationFailed.description,
-        ]
-        return reasons.first { reason in
-            report.operations.values.contains { $0.failures[reason] != nil }
-        }
     }
 
     /// The grants cover all of `--prefix`, because each run has another ID.

@@ -63,11 +63,10 @@ struct CacheImport: AsyncParsableCommand {
                     + (kept > 0 ? "; \(kept) exist and are kept" : "")
             )
         } catch let error as RedisError {
-            // A grant on cache keys does not lift a denial by a backing keyspace, which has another text.
             if case .rejected(let text) = error.reason,
-                text == "NOPERM No permissions to access a key"
+                RedisErrorCode(of: text) == .permissionDenied
             {
-                throw connection.denied("cannot import \(file)", cause: error.description)
+                throw connection.denied(error.description, cause: "no ACL allows the import")
             }
             throw await connection.explain(
                 error,

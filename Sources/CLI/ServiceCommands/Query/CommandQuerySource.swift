@@ -157,11 +157,9 @@ final class CommandQuerySource: QuerySource {
             if case .refused(.unknownTopicOrPartition, let message) = error {
                 return await KafkaOptions.unknownTopic(message, kafka.client)
             }
-            let explained: any Error = await KafkaOptions.explain(error, kafka.connection)
-            guard let failure = explained as? CommandFailure,
-                let topic = failure.error.failure.firstMatch(of: /topic '([^']+)'/)?.1
-            else { return explained }
-            return failure.needing([.init("read", on: [("topic", String(topic))])])
+            let failure = await KafkaOptions.explain(error, kafka.connection)
+            guard let topic = KafkaOptions.topic(in: failure.error.failure) else { return failure }
+            return failure.needing([.init("read", on: [("topic", topic)])])
         }
         guard let connection = etcd?.connection else { return error }
         let failure = error as? MartletError

@@ -12,4 +12,9 @@ public enum RedisErrorCode: String, Sendable {
 
     /// Nil for any other code.
     public init?(of reply: String) { self.init(rawValue: String(reply.prefix { $0 != " " })) }
+
+    /// The backing keyspace that a denial of Martlet's cache names; a Redis error has only text.
+    public static func deniedKeyspace(in reply: String) -> String? {
+        reply.firstMatch(of: /access the key in keyspace ([a-z0-9-]+)/).map { String($0.1) }
+    }
 }

@@ -113,21 +113,21 @@ struct TopicReconciler {
         let label =
             settings.translatesOffsets
             ? [] : [(name: PartitionImporter.sourceSetting, value: source.identity)]
-        let count = Int32(source.partitions.count)
+        let (name, count) = (source.name, Int32(source.partitions.count))
         do {
-            _ = try await target.topics.create(
-                source.name,
-                partitions: count,
-                settings: label + pin
-            )
+            _ = try await target.topics.create(name, partitions: count, settings: label + pin)
         } catch {
             let (code, reason) = (error.kafkaCode, explain(error))
             if code == .topicAlreadyExists { return }
-            if code == .invalidConfig, reason.firstRange(of: PartitionImporter.sourceSetting) != nil
-            {
-                throw MirrorError.blocked(
-                    "the target cannot preserve offsets: upgrade it, or use --translate-offsets"
-                )
+            if code == .invalidConfig, !label.isEmpty {
+                // The code does not say which setting is invalid, so the label is validated alone.
+                do {
+                    _ = try await target.topics.create(name, settings: label, isDryRun: true)
+                } catch  where error.kafkaCode == .invalidConfig {
+                    throw MirrorError.blocked(
+                        "the target cannot preserve offsets: upgrade it, or use --translate-offsets"
+                    )
+                }
             }
             guard !pin.isEmpty, code?.isRetriable == false else { throw error }
             throw residency.violation(reason)

@@ -1,4 +1,5 @@
 internal import MartletClientCore
+internal import MartletEtcdWire
 internal import MartletKafkaWire
 
 /// Repeats requests that fail because a node is down or a leader is changing.
@@ -36,6 +37,11 @@ enum Failover {
         case .connectionFailed, .unreachable, .timedOut, .connectionLost: return true
         case .loginRequired, .invalidResponse, nil: return false
         }
+    }
+
+    static func isDenial(_ error: any Error) -> Bool {
+        if case .refused(.topicAuthorizationFailed, _) = error as? KafkaClientError { return true }
+        return (error as? ClientError)?.reason == .permissionDenied
     }
 
     /// A short description by which errors are counted.

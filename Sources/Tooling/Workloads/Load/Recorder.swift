@@ -14,6 +14,9 @@ public struct OperationStatistics: Sendable {
     /// Operations that failed for good, by reason.
     public internal(set) var failures: [String: Int] = [:]
 
+    /// The reason of an operation that the ACLs did not allow, if there was one.
+    public internal(set) var denial: String?
+
     /// From the intended start of the operation, or of the write that was delivered.
     public internal(set) var latency = LatencyHistogram()
 

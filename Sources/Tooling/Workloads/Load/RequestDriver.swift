@@ -100,7 +100,10 @@ final class RequestDriver: Sendable {
                 $0.latency.record(latency)
             }
         } catch {
-            recorder.update(request.operation) { $0.fail(Failover.reason(error)) }
+            recorder.update(request.operation) {
+                $0.fail(Failover.reason(error))
+                if Failover.isDenial(error) { $0.denial = Failover.reason(error) }
+            }
             // Without a duration, each remaining operation would wait as long for a lost cluster.
             guard workload.count != nil, Failover.isTransient(error) else { return }
             unsent.add(loop.withLock { $0.abandon(at: Uptime.now) }, ordering: .relaxed)

@@ -61,8 +61,8 @@ public struct Authenticator: Sendable {
             anonymous.metadata = current
         }
         guard anonymous.metadata.tenancy.requiresAuthentication else {
-            if let reason = refusal(on: connection) { throw APIError(.forbidden, reason) }
-            return anonymous
+            guard let message = refusal(on: connection) else { return anonymous }
+            throw APIError(.forbidden, message, reason: .notSecured)
         }
         guard let credential = try await credential() else {
             anonymous.audit(action, "admin API", .denied)
@@ -123,7 +123,7 @@ public struct Authenticator: Sendable {
         let error = image.rejection(of: identity, at: Runtime.wallMilliseconds)
         guard error != .suspended else {
             caller.audit("Login", "tenant \(caller.tenantName)", .denied)
-            throw APIError(.forbidden, LoginError.suspended.description)
+            throw APIError(LoginError.suspended)
         }
         guard error == nil else { throw reject(credential, anonymous) }
         connection.tracked?.note(identity)

@@ -25,8 +25,15 @@ public struct APIError: Error, Sendable, Encodable, Equatable {
         case executed, unknown
     }
 
+    /// Why a request is `forbidden` whatever the ACLs allow.
+    public enum Reason: String, Sendable, Encodable {
+        case notSecured = "not_secured"
+        case tenantSuspended = "tenant_suspended"
+    }
+
     public var code: Code
     public var message: String
+    public var reason: Reason?
 
     /// Nil for a refusal with a status below 500, which was not executed.
     public var outcome: Outcome?
@@ -35,8 +42,9 @@ public struct APIError: Error, Sendable, Encodable, Equatable {
     public var plan: LossPlan?
 
     /// A failure of the server has an unknown outcome, unless `outcome` promises more.
-    public init(_ code: Code, _ message: String, outcome: Outcome? = nil) {
+    public init(_ code: Code, _ message: String, outcome: Outcome? = nil, reason: Reason? = nil) {
         self.code = code
+        self.reason = reason
         self.message = message
         let isRefusal = status.kind != .serverError
         self.outcome = isRefusal && outcome == .notExecuted ? nil : outcome
@@ -65,16 +73,23 @@ public struct APIError: Error, Sendable, Encodable, Equatable {
 }
 
 extension APIError {
-    private static let loginNeeded =
+    private static let loginNeeded = APIError(
+        .forbidden,
         "the etcd or Kafka port requires a login, so anonymous access is not enough: "
-        + "run 'martlet cluster secure --admin NAME' and log in"
+            + "run 'martlet cluster secure --admin NAME' and log in",
+        reason: .notSecured
+    )
 
     public init(_ error: any Error) {
         switch error {
         case let error as APIError: self = error
-        case let error as LoginError:
-            self.init(error == .suspended ? .forbidden : .unauthenticated, error.description)
+        case let error as LoginError where error == .suspended:
+            self.init(.forbidden, error.description, reason: .tenantSuspended)
+        case let error as LoginError: self.init(.unauthenticated, error.description)
         case let error as RequestRejection: self.init(rejection: error)
+        case let error as ClientError
+        where [.loginRequired, .unauthenticated].contains(error.reason):
+            self = Self.loginNeeded
         case let error as ClientError: self.init(etcd: error)
         case let error as KafkaClientError: self.init(kafka: error)
         case let error as ManifestError:
@@ -117,14 +132,12 @@ extension APIError {
             case .notExecuted: .notExecuted
             case .unknown: .unknown
             }
-        let needsLogin = reason == .loginRequired || reason == .unauthenticated
-        let message = needsLogin ? Self.loginNeeded : error.status?.text ?? "\(error)"
-        self.init(Self.code(of: reason), message, outcome: outcome)
+        self.init(Self.code(of: reason), error.status?.text ?? "\(error)", outcome: outcome)
     }
 
     private static func code(of reason: FailureReason) -> Code {
         switch reason {
-        case .loginRequired, .unauthenticated, .permissionDenied: .forbidden
+        case .permissionDenied: .forbidden
         case .requestTooLarge, .messageTooLarge, .responseTooLarge: .tooLarge
         case .throttled: .throttled
         case .compacted: .compacted
@@ -141,7 +154,7 @@ extension APIError {
         switch error {
         case .refused(let code, let message):
             self.init(Self.code(of: code), Self.text(message, code))
-        case .loginRequired: self.init(.forbidden, Self.loginNeeded)
+        case .loginRequired: self = Self.loginNeeded
         case .timedOut: self.init(.timeout, "the request timed out")
         case .connectionLost: self.init(.unavailable, "the connection to a node was lost")
         case .unreachable(let reason): self.init(.unavailable, reason)
