@@ -10,8 +10,7 @@ extension Keyspace {
         case .put(let request): return survey.isQuick(request, in: history)
         case .deleteRange(let request): return survey.isQuick(request, in: history)
         case .txn(let request), .mirrorTxn(let request): return survey.isQuick(request, in: history)
-        case .leaseRevoke(let request, _):
-            return keyCount(attachedTo: LeaseID(request.id)) <= keysMax
+        case .leaseRevoke(let request): return keyCount(attachedTo: LeaseID(request.id)) <= keysMax
         case .expireLeases(let leases):
             return leases.allSatisfy { survey.spend(keyCount(attachedTo: $0)) }
         case .importKeyspace(let request), .restoreKeyspace(let request),

@@ -85,6 +85,14 @@ extension Keyspace {
         }
     }
 
+    func authorizeLeases(
+        of command: KeyspaceCommand,
+        within prefixes: [ByteSlice]
+    ) throws(KeyspaceError) {
+        let permit = Permit(readable: [], writable: prefixes)
+        for lease in command.leases { try authorize(lease, with: permit, isWrite: true) }
+    }
+
     /// The server proposes some commands itself.
     ///
     /// Renewals are authorized before they are proposed: existing logs hold anonymous renewals, which
@@ -111,7 +119,7 @@ extension Keyspace {
             case .put(let request): try rights.check(request)
             case .deleteRange(let request): try rights.check(request)
             case .txn(let request): try rights.check(request)
-            case .leaseRevoke(let request, _): try rights.check(LeaseID(request.id))
+            case .leaseRevoke(let request): try rights.check(LeaseID(request.id))
             case .compact, .changeAccess, .mirrorTxn, .mirrorImport: try permit.checkAll()
             case .leaseGrant, .expireLeases, .expireHistory, .advanceTime, .useValueFiles, .alarm,
                 .leaseKeepAlive, .importKeyspace, .restoreKeyspace, .replaceKeyspace, .writeRows,

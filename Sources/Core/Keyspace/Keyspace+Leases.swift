@@ -21,13 +21,8 @@ extension Keyspace {
     }
 
     mutating func revokeLease(
-        _ request: LeaseRevokeRequest,
-        within prefixes: [ByteSlice]?
+        _ request: LeaseRevokeRequest
     ) throws(KeyspaceError) -> LeaseRevokeResponse {
-        if let prefixes {
-            let permit = Permit(readable: [], writable: prefixes)
-            try authorize(LeaseID(request.id), with: permit, isWrite: true)
-        }
         guard revoke(LeaseID(request.id)) else { throw .leaseNotFound }
         return LeaseRevokeResponse(header: header)
     }

@@ -70,13 +70,15 @@ public struct Keyspace: Sendable {
     ///
     /// A failure changes only the time, except that an invalid import chunk discards its import.
     /// All checks except size limits are repeated, because the proposing node may have checked
-    /// less. Without `returnsValues`, the response has no ranges or previous values.
+    /// less. With `prefixes`, it may change only leases whose keys all have one of them. Without
+    /// `returnsValues`, the response has no ranges or previous values.
     ///
     /// The command must need no evicted value, which `isQuick` establishes.
     public mutating func apply(
         _ command: consuming KeyspaceCommand,
         at time: GroupTime,
         by login: Login = .none,
+        within prefixes: [ByteSlice]? = nil,
         returnsValues: Bool = true
     ) -> Result<KeyspaceResponse, KeyspaceError> {
         self.time = max(self.time, time)
@@ -85,6 +87,7 @@ public struct Keyspace: Sendable {
         defer { sweep(afterAdding: history.log.count - versionCount) }
         do throws(KeyspaceError) {
             if access.isEnabled { try authorize(command, by: login) }
+            if let prefixes { try authorizeLeases(of: command, within: prefixes) }
             if !alarms.isEmpty { try refuseAlarmed(command) }
             if isImporting { try rejectDuringImport(command) }
             if isMirror { try rejectInMirror(command) }
@@ -102,10 +105,17 @@ public struct Keyspace: Sendable {
         _ command: KeyspaceCommand,
         at time: GroupTime,
         by login: Login = .none,
+        within prefixes: [ByteSlice]? = nil,
         returnsValues: Bool = true
     ) throws(ValueError) -> (keyspace: Keyspace, result: Result<KeyspaceResponse, KeyspaceError>) {
         var copy = self
-        let result = copy.apply(command, at: time, by: login, returnsValues: returnsValues)
+        let result = copy.apply(
+            command,
+            at: time,
+            by: login,
+            within: prefixes,
+            returnsValues: returnsValues
+        )
         if case .failure(.value(let error)) = result { throw error }
         return (copy.reading(from: nil), result)
     }
@@ -125,8 +135,7 @@ public struct Keyspace: Sendable {
         case .compact(let request), .expireHistory(let request):
             .compaction(try compact(request))
         case .leaseGrant(let request): .leaseGrant(try grantLease(request))
-        case .leaseRevoke(let request, let prefixes):
-            .leaseRevoke(try revokeLease(request, within: prefixes))
+        case .leaseRevoke(let request): .leaseRevoke(try revokeLease(request))
         case .leaseKeepAlive(let request): .leaseKeepAlive(keepLeaseAlive(request))
         case .expireLeases(let leases): expireLeases(leases)
         case .advanceTime: .none

@@ -7,10 +7,8 @@ public enum KeyspaceCommand: Sendable {
     case txn(TxnRequest)
     case compact(CompactionRequest)
     case leaseGrant(LeaseGrantRequest)
+    case leaseRevoke(LeaseRevokeRequest)
     case leaseKeepAlive(LeaseKeepAliveRequest)
-
-    /// Denied if there are prefixes, and the lease has a key with none of them.
-    case leaseRevoke(LeaseRevokeRequest, within: [ByteSlice]? = nil)
 
     /// Revokes the listed leases that are still expired when applied; proposed by the leader.
     case expireLeases([LeaseID])
@@ -50,4 +48,27 @@ public enum KeyspaceCommand: Sendable {
 
     /// A change by a mirror that keeps its source's revisions.
     indirect case mirrorImport(ImportKeyspaceRequest)
+}
+
+extension KeyspaceCommand {
+    /// The leases that a client's command may renew, revoke or attach a key to.
+    public var leases: Set<LeaseID> {
+        switch self {
+        case .put(let request): request.lease == 0 ? [] : [LeaseID(request.lease)]
+        case .leaseRevoke(let request): [LeaseID(request.id)]
+        case .leaseKeepAlive(let request): [LeaseID(request.id)]
+        case .txn(let request), .mirrorTxn(let request):
+            (request.success + request.failure).reduce(into: []) { leases, operation in
+                switch operation.request {
+                case .requestPut(let put): leases.formUnion(KeyspaceCommand.put(put).leases)
+                case .requestTxn(let txn): leases.formUnion(KeyspaceCommand.txn(txn).leases)
+                case .requestRange, .requestDeleteRange, nil: break
+                }
+            }
+        case .deleteRange, .compact, .leaseGrant, .expireLeases, .expireHistory, .advanceTime,
+            .useValueFiles, .writeRows, .revert, .alarm, .changeAccess, .importKeyspace,
+            .restoreKeyspace, .replaceKeyspace, .mirrorImport:
+            []
+        }
+    }
 }

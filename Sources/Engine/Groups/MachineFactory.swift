@@ -23,7 +23,7 @@ struct MachineFactory {
             .coordinateShareGroup,
         ])
         catalog.add(
-            [.revert, .scopedRevoke, .mirrorEmptyRevision, .importJump, .dateRecords],
+            [.revert, .mirrorEmptyRevision, .importJump, .dateRecords],
             since: .safeDefaults
         )
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }

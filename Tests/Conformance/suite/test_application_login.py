@@ -229,18 +229,79 @@ def test_a_watch_ends_when_its_prefix_is_withdrawn(site):
         next(responses)
 
 
-def test_a_revocation_never_deletes_a_key_that_another_user_attaches(site):
-    password = json.loads(create(site.root, "racer", "-o", "json").stdout)["password"]
+def nested(operation):
+    return rpc.TxnRequest(success=[rpc.RequestOp(request_txn=rpc.TxnRequest(success=[operation]))])
+
+
+def enqueue(method):
+    """A Lock or Campaign call; both have a name in field 1, as a put's key is, and a lease in field 2."""
+
+    def call(client, lease):
+        name = rpc.PutRequest(key=b"shop-%d" % lease).SerializeToString()
+        request = name + rpc.LeaseGrantRequest(ID=lease).SerializeToString()
+        return client.channel.unary_unary(method)(request, metadata=client.metadata, timeout=60)
+
+    return call
+
+
+# Every call that attaches a key to a lease.
+ATTACHMENTS = {
+    "put": lambda client, lease: client.put(b"shop-r", b"", lease=lease),
+    "transaction": lambda client, lease: client.kv.Txn(
+        nested(rpc.RequestOp(request_put=rpc.PutRequest(key=b"shop-r", lease=lease)))
+    ),
+    "lock": enqueue("/v3lockpb.Lock/Lock"),
+    "campaign": enqueue("/v3electionpb.Election/Campaign"),
+}
+
+
+@pytest.fixture(scope="module", params=["ACL", "etcd role"])
+def rivals(request, site):
+    """An admin, and a user who may write only the keys under shop-."""
     node = site.cluster.nodes[0]
-    root, app = site.root.etcd(node), Account(site.cluster, "racer", password).etcd(node)
+    if request.param == "ACL":
+        password = json.loads(create(site.root, "racer", "-o", "json").stdout)["password"]
+        root, app = site.root.etcd(node), Account(site.cluster, "racer", password).etcd(node)
+    else:
+        site.root.cli("keyspace", "create", "roles")
+        root, app = site.root.etcd(node, keyspace="roles"), site.cluster.etcd(node, keyspace="roles")
+        prefix = {"permType": "READWRITE", "key": b"shop-", "range_end": b"shop."}
+        root.auth.RoleAdd(rpc.AuthRoleAddRequest(name="shop"))
+        root.auth.RoleGrantPermission(rpc.AuthRoleGrantPermissionRequest(name="shop", perm=prefix))
+        for user in "root", "shop":
+            root.auth.UserAdd(rpc.AuthUserAddRequest(name=user, password="secret"))
+            root.auth.UserGrantRole(rpc.AuthUserGrantRoleRequest(user=user, role=user))
+        root.auth.AuthEnable(rpc.AuthEnableRequest())
+        app.login("shop", "secret")
     wait_until(lambda: app.put(b"shop-r", b"1"), "the grant", ignore=grpc.RpcError)
+    return root, app
+
+
+def race(root, action):
+    """Yields the outcomes of attaching a foreign key to a new lease, and of a simultaneous action on it."""
     with ThreadPoolExecutor(2) as pool:
-        for lease in range(1_000, 1_200):
-            root.lease.LeaseGrant(rpc.LeaseGrantRequest(ID=lease, TTL=600))
-            put = pool.submit(root.put, b"raced", b"kept", lease=lease)
-            revocation = pool.submit(app.lease.LeaseRevoke, rpc.LeaseRevokeRequest(ID=lease))
-            codes = [call.exception() and call.exception().code() for call in (put, revocation)]
-            assert codes in ([None, grpc.StatusCode.PERMISSION_DENIED], [grpc.StatusCode.NOT_FOUND, None])
+        for _ in range(100):
+            lease = root.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=600)).ID
+            calls = pool.submit(root.put, b"raced", b"kept", lease=lease), pool.submit(action, lease)
+            yield lease, [call.exception() for call in calls]
+
+
+def test_a_revocation_never_deletes_a_key_that_another_user_attaches(rivals):
+    root, app = rivals
+    for _, errors in race(root, lambda lease: app.lease.LeaseRevoke(rpc.LeaseRevokeRequest(ID=lease))):
+        codes = [error and error.code() for error in errors]
+        assert codes in ([None, grpc.StatusCode.PERMISSION_DENIED], [grpc.StatusCode.NOT_FOUND, None])
+
+
+@pytest.mark.parametrize("name", ATTACHMENTS)
+def test_no_key_joins_a_lease_after_another_users(rivals, name):
+    root, app = rivals
+    for lease, (_, error) in race(root, lambda lease: ATTACHMENTS[name](app, lease)):
+        attached = [pair.mod_revision for pair in root.prefix(b"shop-") if pair.lease == lease]
+        if error:
+            assert "permission denied" in error.details() and not attached
+        else:
+            assert attached[0] < root.prefix(b"raced")[0].mod_revision
 
 
 @pytest.mark.long

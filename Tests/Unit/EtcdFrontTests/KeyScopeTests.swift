@@ -1,9 +1,6 @@
 import MartletController
 import MartletEtcdWire
-import MartletGroups
-import MartletKeyspace
 import MartletModel
-import MartletStorage
 import Testing
 
 @testable import MartletEtcdFront
@@ -18,23 +15,6 @@ import Testing
             operation: .read
         )
         site.change(.aclsCreated(site.acme, [rule]))
-    }
-
-    @Test func aScopedRevocationKeepsItsFormat() throws {
-        let fixture = ByteSlice([7, 0, 0, 0, 0, 0, 0, 0, 1, 0x61, 2, 0x62, 0x63] as [UInt8])
-        #expect(
-            ScopedRevokeCodec.encode(LeaseRevokeRequest(id: 7), within: ["a", "bc"]) == fixture
-        )
-        guard
-            case .leaseRevoke(let request, let prefixes) = try KeyspaceCommand(
-                CommandKind(76),
-                decoding: fixture
-            )
-        else {
-            Issue.record("not a revocation")
-            return
-        }
-        #expect(request.id == 7 && prefixes == ["a", "bc"])
     }
 
     /// The reader keeps the prefix `a`, so its method stays allowed.

@@ -84,7 +84,7 @@ struct NaiveKeyspace {
         case .compact(let request), .expireHistory(let request):
             return .compaction(try compact(request.revision))
         case .leaseGrant(let request): return .leaseGrant(try grant(request))
-        case .leaseRevoke(let request, _):
+        case .leaseRevoke(let request):
             guard leases.contains(where: { $0.id == request.id }) else { throw .leaseNotFound }
             revoke(request.id)
             return .leaseRevoke(LeaseRevokeResponse(header: ResponseHeader(revision: visible)))

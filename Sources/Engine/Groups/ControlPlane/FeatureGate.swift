@@ -83,6 +83,7 @@ final class FeatureGate {
     /// An unknown kind belongs to a level above the newest.
     private func level(of payload: ByteSlice) -> FeatureLevel {
         guard !payload.isEmpty else { return .previousRelease }
-        return catalog[CommandHeader.kind(payload[0])] ?? FeatureLevel.newest.next
+        let level = catalog[CommandHeader.kind(payload[0])] ?? FeatureLevel.newest.next
+        return CommandHeader.hasPrefixes(payload) ? max(level, .safeDefaults) : level
     }
 }

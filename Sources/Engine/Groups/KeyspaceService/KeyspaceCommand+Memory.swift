@@ -26,9 +26,7 @@ extension KeyspaceCommand {
 
     /// Whether the encoded command may add to its keyspace, other than tombstones.
     static func mayGrow(_ payload: ByteSlice) -> Bool {
-        guard !payload.isEmpty else { return false }
-        let kind = CommandHeader.kind(payload[0])
-        let command = try? KeyspaceCommand(kind, decoding: CommandHeader.body(of: payload))
+        let command = KeyspaceCommand(payload: payload)
         return command?.growth(byteCount: payload.count, inlineBytesMax: .max) ?? 0 > 0
     }
 

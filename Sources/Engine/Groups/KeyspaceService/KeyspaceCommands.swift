@@ -61,12 +61,15 @@ extension CommandKind {
 
     /// Returns a range to the values of an earlier revision.
     public static let revert = CommandKind(74)
-
-    /// A `leaseRevoke` by a caller that may write only the keys with some prefixes.
-    public static let scopedRevoke = CommandKind(76)
 }
 
 extension KeyspaceCommand {
+    /// Nil if the payload is no valid command of a keyspace.
+    public init?(payload: ByteSlice) {
+        guard !payload.isEmpty else { return nil }
+        try? self.init(CommandHeader.kind(payload[0]), decoding: CommandHeader.body(of: payload))
+    }
+
     /// Decodes the body of a log entry.
     public init(_ kind: CommandKind, decoding body: ByteSlice) throws(DecodeError) {
         switch kind {
@@ -78,7 +81,6 @@ extension KeyspaceCommand {
         case .compact: self = .compact(try CompactionRequest(decoding: body))
         case .leaseGrant: self = .leaseGrant(try LeaseGrantRequest(decoding: body))
         case .leaseRevoke: self = .leaseRevoke(try LeaseRevokeRequest(decoding: body))
-        case .scopedRevoke: self = try ScopedRevokeCodec.decode(body)
         case .leaseKeepAlive: self = .leaseKeepAlive(try LeaseKeepAliveRequest(decoding: body))
         case .expireHistory: self = .expireHistory(try CompactionRequest(decoding: body))
         case .expireLeases: self = .expireLeases(try LeaseListCodec.decode(body))
@@ -134,27 +136,6 @@ public enum InitialLayoutCodec {
         let inlineBytesMax: UInt32 = try reader.integer()
         guard reader.isAtEnd else { throw .malformed("unexpected bytes after a value layout") }
         return ValueLayout(history: history, inlineBytesMax: Int(inlineBytesMax))
-    }
-}
-
-/// The body of `scopedRevoke`: the lease, then each prefix with its length.
-public enum ScopedRevokeCodec {
-    public static func encode(
-        _ request: LeaseRevokeRequest,
-        within prefixes: [ByteSlice]
-    ) -> ByteSlice {
-        var writer = ByteWriter(capacity: 64)
-        writer.integer(request.id)
-        for prefix in prefixes { writer.lengthPrefixed(prefix) }
-        return writer.slice
-    }
-
-    static func decode(_ body: ByteSlice) throws(DecodeError) -> KeyspaceCommand {
-        var reader = ByteReader(body)
-        let request = LeaseRevokeRequest(id: try reader.integer())
-        var prefixes: [ByteSlice] = []
-        while !reader.isAtEnd { prefixes.append(try reader.lengthPrefixed()) }
-        return .leaseRevoke(request, within: prefixes)
     }
 }
 

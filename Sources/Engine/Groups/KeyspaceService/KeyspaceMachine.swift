@@ -107,6 +107,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
                 command,
                 at: header.time,
                 by: header.login,
+                within: header.prefixes,
                 returnsValues: waiter != nil
             )
         }

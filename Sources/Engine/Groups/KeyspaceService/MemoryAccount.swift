@@ -68,7 +68,7 @@ struct MemoryAccount {
         let kind = CommandHeader.kind(payload[0])
         let bound = KeyspaceCommand.growthBound(of: kind, byteCount: payload.count)
         if bound == 0 || mayTake(bound: bound) && take(bound) { return true }
-        let command = try? KeyspaceCommand(kind, decoding: CommandHeader.body(of: payload))
+        let command = KeyspaceCommand(payload: payload)
         let growth = command?.growth(byteCount: payload.count, inlineBytesMax: inlineBytesMax) ?? 0
         let usesReserve = view != nil && growth <= Self.reservedWriteBytesMax
         let viewGrowth = command.flatMap { view?.growth(by: $0) } ?? 0

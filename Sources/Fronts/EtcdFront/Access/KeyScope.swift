@@ -91,7 +91,18 @@ extension ActiveCalls {
         return events.allSatisfy { (try? permit.checkRead($0.kv?.key ?? .empty)) != nil }
     }
 
-    func scope(of call: Call) -> KeyScope? {
+    /// Adds the caller's prefixes to a command that names a lease, whose keys may change until it is applied.
+    func addingScope(of call: Call, to payload: ByteSlice) -> ByteSlice {
+        guard let prefixes = scope(of: call)?.writable,
+            KeyspaceCommand(payload: payload)?.leases.isEmpty == false,
+            let header = try? CommandHeader(decoding: payload)
+        else { return payload }
+        return CommandHeader.body(of: payload).withUnsafeBytes {
+            header.payload($0, within: prefixes)
+        }
+    }
+
+    private func scope(of call: Call) -> KeyScope? {
         call.login == .server ? context.access.grant(of: call.caller, in: call.group).keys : nil
     }
 }

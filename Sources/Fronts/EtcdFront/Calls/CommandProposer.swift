@@ -42,7 +42,7 @@ struct CommandProposer {
         submit(call, payload)
     }
 
-    func prepare(_ call: Call, _ kind: CommandKind, body: ByteSlice) -> ByteSlice? {
+    private func prepare(_ call: Call, _ kind: CommandKind, body: ByteSlice) -> ByteSlice? {
         body.withUnsafeBytes { prepare(call, kind, $0) }
     }
 
@@ -81,6 +81,7 @@ struct CommandProposer {
 
     /// Proposes the payload that was prepared last for the call's keyspace.
     func submit(_ call: Call, _ payload: ByteSlice) {
+        let payload = calls.addingScope(of: call, to: payload)
         guard calls.reserveForElection(payload.count, call) else { return }
         context.shard.propose(payload, to: call.group, for: call.waiter)
         calls.tracer.didPropose(call, to: call.group)

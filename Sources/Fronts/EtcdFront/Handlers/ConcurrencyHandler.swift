@@ -201,9 +201,7 @@ final class ConcurrencyHandler: MovableCallHandler {
         }
     }
 
-    /// Authorizes the recipe up front.
-    ///
-    /// Its commands then run as the server, so it can always undo them.
+    /// Authorizes the recipe up front, because most of its commands run as the server.
     private func start(_ recipe: Recipe, _ call: Call, needing access: TxnRequest) {
         if authorize(call, access) { runner.start(recipe, for: call) }
     }

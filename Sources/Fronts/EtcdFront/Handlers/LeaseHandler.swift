@@ -64,7 +64,7 @@ final class LeaseHandler: MovableCallHandler {
             proposer.propose(call, .leaseGrant, request, growth: Keyspace.cost(of: request))
         case .leaseRevoke:
             guard let request: LeaseRevokeRequest = calls.decode(call, message) else { return }
-            revoke(request, call)
+            proposer.propose(call, .leaseRevoke, request)
         case .leaseTimeToLive:
             guard let request: LeaseTimeToLiveRequest = calls.decode(call, message) else { return }
             pendingTimeToLive.insert(request, for: call.id)
@@ -127,17 +127,6 @@ final class LeaseHandler: MovableCallHandler {
 
     /// The origin repeats the unanswered renewals, and a stream has no other state.
     func takeOver(_ call: Call, state: ByteSlice) {}
-
-    /// The lease may gain keys until the command is applied, so the caller's prefixes go with it.
-    private func revoke(_ request: LeaseRevokeRequest, _ call: Call) {
-        guard let prefixes = calls.scope(of: call)?.writable else {
-            return proposer.propose(call, .leaseRevoke, request)
-        }
-        let body = ScopedRevokeCodec.encode(request, within: prefixes)
-        if let payload = proposer.prepare(call, .scopedRevoke, body: body) {
-            proposer.submit(call, payload)
-        }
-    }
 
     private func timeToLive(_ call: Call, _ request: LeaseTimeToLiveRequest) {
         guard let keyspace = calls.requireMachine(call)?.keyspace else { return }

@@ -248,8 +248,18 @@ final class RecipeRunner {
         )
         {
         case .fits:
-            let login: Login = calls.machine(call)?.isGuarded == true ? .server : .none
-            context.shard.propose(kind, body: body, to: call.group, by: login, for: waiter)
+            let isGuarded = calls.machine(call)?.isGuarded == true
+            let namesLease = (try? KeyspaceCommand(kind, decoding: body))?.leases.isEmpty == false
+            // The server undoes a recipe whatever has become of the login, but attaches no key for it.
+            let login: Login = namesLease ? call.login : isGuarded ? .server : .none
+            let payload = body.withUnsafeBytes {
+                context.shard.prepare(kind, body: $0, to: call.group, by: login)
+            }
+            context.shard.propose(
+                calls.addingScope(of: call, to: payload),
+                to: call.group,
+                for: waiter
+            )
             calls.tracer.didPropose(call, to: call.group, for: waiter)
             context.requestTurn()
         case .exceeded: reject(id, .noSpace)

@@ -37,6 +37,7 @@ struct OffloadedCommand: Sendable {
                 command,
                 at: header.time,
                 by: header.login,
+                within: header.prefixes,
                 returnsValues: returnsValues
             )
             return Outcome(keyspace: next, result: result)

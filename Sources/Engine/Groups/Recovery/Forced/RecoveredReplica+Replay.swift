@@ -30,7 +30,13 @@ extension RecoveredReplica {
         for (header, body) in commands {
             guard let command = try? KeyspaceCommand(header.kind, decoding: body) else { continue }
             if keyspace.isQuick(command, returnsValues: false, keysMax: .max) {
-                _ = keyspace.apply(command, at: header.time, by: header.login, returnsValues: false)
+                _ = keyspace.apply(
+                    command,
+                    at: header.time,
+                    by: header.login,
+                    within: header.prefixes,
+                    returnsValues: false
+                )
                 continue
             }
             let readable = keyspace.reading(from: values)
@@ -39,6 +45,7 @@ extension RecoveredReplica {
                     command,
                     at: header.time,
                     by: header.login,
+                    within: header.prefixes,
                     returnsValues: false
                 )
             else {

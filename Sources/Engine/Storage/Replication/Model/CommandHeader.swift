@@ -6,7 +6,8 @@ public import MartletModel
 /// the entry, so that the answer is computed there, whichever node leads.
 ///
 ///     kind: UInt8 (its highest bit: a login follows) · origin: UInt64 · sequence: UInt64 ·
-///     time: Int64 · login: UInt64
+///     time: Int64 · login: UInt64 (`max - 1`: the server's, and prefixes follow) ·
+///     their total size: UInt32 · each with its length
 public struct CommandHeader: Sendable, Equatable {
     public var kind: CommandKind
     public var origin: NodeID
@@ -20,10 +21,14 @@ public struct CommandHeader: Sendable, Equatable {
     /// For whom it is carried out.
     public var login: Login
 
+    /// The key prefixes of a caller that the server acts for, if it may write no other keys.
+    public private(set) var prefixes: [ByteSlice]?
+
     /// Without a login.
     public static let byteCount = 25
 
     private static let loginSign: UInt8 = 0x80
+    private static let prefixesSign = Login(.max - 1)
 
     public init(
         kind: CommandKind,
@@ -43,6 +48,7 @@ public struct CommandHeader: Sendable, Equatable {
 
     /// The payload of an entry: this header, then the request.
     public func payload(_ body: UnsafeRawBufferPointer) -> ByteSlice {
+        if let prefixes { return payload(body, within: prefixes) }
         let byteCount = byteCount
         return ByteSlice(
             [UInt8](unsafeUninitializedCapacity: byteCount + body.count) { buffer, count in
@@ -62,6 +68,19 @@ public struct CommandHeader: Sendable, Equatable {
         )
     }
 
+    /// The same for a caller that may write only the keys with these prefixes.
+    public func payload(_ body: UnsafeRawBufferPointer, within prefixes: [ByteSlice]) -> ByteSlice {
+        var list = ByteWriter(capacity: 64)
+        for prefix in prefixes { list.lengthPrefixed(prefix) }
+        var rest = ByteWriter(capacity: 4 + list.count + body.count)
+        rest.integer(UInt32(list.count))
+        rest.slice(list.slice)
+        rest.raw(body)
+        var header = self
+        (header.login, header.prefixes) = (Self.prefixesSign, nil)
+        return rest.slice.withUnsafeBytes { header.payload($0) }
+    }
+
     public init(decoding payload: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(payload)
         let first = try reader.byte()
@@ -78,17 +97,39 @@ public struct CommandHeader: Sendable, Equatable {
         }
         login = Login(try reader.integer())
         guard login != .none else { throw .malformed("invalid login ID") }
+        guard login == Self.prefixesSign else { return }
+        let size: UInt32 = try reader.integer()
+        var list = ByteReader(try reader.slice(Int(size)))
+        var prefixes: [ByteSlice] = []
+        while !list.isAtEnd { prefixes.append(try list.lengthPrefixed()) }
+        (login, self.prefixes) = (.server, prefixes)
     }
 
     /// The kind in the first byte of a payload.
     public static func kind(_ first: UInt8) -> CommandKind { CommandKind(first & ~loginSign) }
 
-    /// Whether the first byte of a payload announces a login.
-    public static func hasLogin(_ first: UInt8) -> Bool { first & loginSign != 0 }
+    private static func hasLogin(_ first: UInt8) -> Bool { first & loginSign != 0 }
+
+    /// Whether the header of a payload has prefixes, which only newer nodes can read.
+    public static func hasPrefixes(_ payload: ByteSlice) -> Bool {
+        prefixesSize(of: payload) != nil
+    }
+
+    private static func prefixesSize(of payload: ByteSlice) -> Int? {
+        guard payload.count >= byteCount + 12, hasLogin(payload[0]) else { return nil }
+        return payload.withUnsafeBytes { bytes in
+            let login = bytes.loadUnaligned(fromByteOffset: byteCount, as: UInt64.self)
+            guard UInt64(littleEndian: login) == prefixesSign.number else { return nil }
+            let size = bytes.loadUnaligned(fromByteOffset: byteCount + 8, as: UInt32.self)
+            return 4 + Int(UInt32(littleEndian: size))
+        }
+    }
 
     /// The request behind the header; shares the payload's storage.
     public static func body(of payload: ByteSlice) -> ByteSlice {
-        let head = payload.isEmpty || !hasLogin(payload[0]) ? byteCount : byteCount + 8
+        let head =
+            payload.isEmpty || !hasLogin(payload[0])
+            ? byteCount : byteCount + 8 + (prefixesSize(of: payload) ?? 0)
         return payload[min(head, payload.count)..<payload.count]
     }
 }
