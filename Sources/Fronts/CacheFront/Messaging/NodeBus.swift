@@ -25,8 +25,8 @@ final class NodeBus {
         var staged: [Topic: Int]? = [:]
         var questions: [UInt64: Answer] = [:]
 
-        /// The published messages that the peer may lack, each with the `sentBytes` after it.
-        var unacknowledged: [(end: Int, tenant: TenantID, lease: BudgetLease)] = []
+        /// What the peer may lack, each with the `sentBytes` after it; only a published message has a tenant.
+        var unacknowledged: [(end: Int, tenant: TenantID?, lease: BudgetLease)] = []
     }
 
     private final class Peer {
@@ -108,8 +108,12 @@ final class NodeBus {
     }
 
     /// Tells the other nodes this node's counts of some topics.
-    func announce(_ topics: [Topic]) {
-        for frame in topics.lazy.map(countFrame) { for peer in peers { peer.link?.send(frame) } }
+    func announce(_ topics: [Topic], holding lease: BudgetLease) {
+        let frames = topics.map(countFrame)
+        for link in peers.compactMap(\.link) {
+            for frame in frames { link.send(frame) }
+            link.state.unacknowledged.append((link.sentBytes, nil, lease))
+        }
     }
 
     /// Passes a `publish` frame to the shards and nodes with subscribers; `lease` ends when all nodes have it.
@@ -243,8 +247,8 @@ final class NodeBus {
     private func forget(_ link: Link) {
         guard let peer = peers.first(where: { $0.link === link }) else { return }
         peer.link = nil
-        for message in exchange(&link.state.unacknowledged, with: []) {
-            peer.missed[message.tenant] = now
+        for case (_, let tenant?, _) in exchange(&link.state.unacknowledged, with: []) {
+            peer.missed[tenant] = now
         }
         for topic in audience.topics(on: peer.id) { audience.update(topic, on: peer.id) { _ in 0 } }
         for answer in exchange(&link.state.questions, with: [:]).valuesByKey { answer([]) }

@@ -48,7 +48,14 @@ final class Subscribers {
         byTopic[topic, default: [:]][subscriber.session] = isSubscribed ? subscriber : nil
         if byTopic[topic]?.isEmpty == true { byTopic[topic] = nil }
         node.audience.update(topic, on: id) { $0 + (isSubscribed ? 1 : -1) }
-        router.send(to: .home) { $0.bus?.announce([topic]) }
+    }
+
+    /// The frames are charged until the other nodes have them, which may be after the connection's end.
+    fileprivate func announce(_ topics: [Topic], for holder: BudgetHolder) {
+        guard !topics.isEmpty else { return }
+        let byteCount = topics.reduce(0) { $0 + $1.announcedBytes }
+        let lease = BudgetLease(byteCount, of: node.buffers, for: holder)
+        router.send(to: .home) { $0.bus?.announce(topics, holding: lease) }
     }
 
     private func wake(_ session: UInt64) {
@@ -121,6 +128,7 @@ final class Subscriber {
         if adds { try checkRoom(for: named) }
         if topics.isEmpty { since = front.node.now().instant }
         if named.isEmpty { named = topics.filter { $0.kind == kind }.sorted() }
+        defer { front.subscribers.announce(named, for: access.holder) }
         return (named.isEmpty ? [nil] : named.map(Optional.some)).map { topic in
             if let topic { set(topic, isSubscribed: adds) }
             return RESPWriter.encode(version) { reply in
@@ -133,7 +141,9 @@ final class Subscriber {
     }
 
     func unsubscribeAll() {
-        for topic in topics.sorted() { set(topic, isSubscribed: false) }
+        let former = topics.sorted()
+        for topic in former { set(topic, isSubscribed: false) }
+        front.subscribers.announce(former, for: access.holder)
         (pushes, writtenCount, pushBytes) = ([], 0, 0)
     }
 
@@ -176,6 +186,12 @@ final class Subscriber {
                 "ERR the subscriptions of a connection can take at most \(Self.topicBytesMax) bytes"
             )
         }
+        // Half of the room is left for the announcements, and for the first messages.
+        let room = max(0, front.node.buffers.available(to: access.holder)) / 2
+        guard total <= front.buffers.smallBytes || total - topicBytes <= room else {
+            front.node.noteShortageOfBuffers()
+            throw CommandError("OOM the node has no memory for more subscriptions: try again later")
+        }
     }
 
     private func set(_ topic: Topic, isSubscribed: Bool) {
@@ -189,6 +205,9 @@ final class Subscriber {
 }
 
 extension Audience.Topic {
+    /// Its count's frame, in the queues of the links.
+    fileprivate var announcedBytes: Int { 128 + name.count }
+
     /// A pattern is compiled to 2 KiB for every 64 bytes.
     fileprivate var heldBytes: Int {
         384 + name.count + (kind == .pattern ? 2_048 * (name.count / 64 + 1) : 0)

@@ -89,13 +89,12 @@ public final class CacheSession: ProtocolSession, CommandSource {
         guard let interpreter else { return true }
         let (claim, backlog) = (interpreter.client.claim, parser.bufferedBytes)
         if needsInput { return !claim.isWaiting }
+        // Some clients send a whole pipeline first, and only reading shows that a blocked one has left.
+        let awaitsClient = (unsentBytes > 0 || interpreter.isBlocked) && !claim.isExhausted
         if backlog < Limits.backlogBytes {
-            return backlog < front.buffers.smallBytes || claim.hasRoom || interpreter.isBlocked
-                || unsentBytes > 0 && !claim.isExhausted
+            return backlog < front.buffers.smallBytes || claim.hasRoom || awaitsClient
         }
-        // Only reading shows that a blocked client has left.
-        return (unsentBytes > 0 || interpreter.isBlocked) && interpreter.isAdmitted
-            && !claim.isExhausted
+        return awaitsClient && interpreter.isAdmitted
             && backlog < min(Limits.blockedBacklogBytes, front.node.settings.replyBytesMax)
     }
 
