@@ -80,11 +80,12 @@ extension SchemaTextFormat {
 private struct ErrorResponse: Encodable {
     enum CodingKeys: String, CodingKey {
         case errorCode = "error_code"
-        case message
+        case message, reason
     }
 
     let errorCode: Int
     let message: String
+    var reason: APIError.Reason?
 }
 
 extension Response {
@@ -110,7 +111,7 @@ extension Response {
             case .timeout: RegistryError.Code.timeout.rawValue
             default: error.status.code
             }
-        let body = ErrorResponse(errorCode: code, message: error.message)
+        let body = ErrorResponse(errorCode: code, message: error.message, reason: error.reason)
         var response = confluent(body, status: error.status)
         let own = Response.error(error).headers
         for name in [HTTPField.Name.wwwAuthenticate, .retryAfter] {
