@@ -205,9 +205,8 @@ public final class CacheFront: ProtocolFront {
     }
 
     private func divideBuffers() {
-        let bounds = Limits.smallConnectionBytes
-        let share = node.settings.bufferBytes / 8 / router.shardCount / max(1, sessions.count)
-        buffers.smallBytes = min(max(share, bounds.lowerBound), bounds.upperBound)
+        let total = node.settings.bufferBytes / 8 / router.shardCount
+        buffers.divide(total, among: sessions.count, within: Limits.smallConnectionBytes)
     }
 
     func beginStall(of number: UInt64) {

@@ -27,7 +27,7 @@ public final class KafkaNodeState: Sendable {
     let pendingBudget: SharedBudget
 
     /// Input without a claim on the buffers: small requests, the last read before a pause, and all at a close.
-    let surplusBudget: SharedBudget
+    let unclaimedBudget: SharedBudget
 
     /// Produce requests in progress, beyond which those with acks=0 wait.
     let producingBudget: SharedBudget
@@ -56,11 +56,11 @@ public final class KafkaNodeState: Sendable {
         tenantConnections = SharedBudget(limit: settings.tenantConnectionsMax)
         let pools = settings.pools
         bufferBudget = SharedBudget(limit: settings.bufferBytesMax, in: pools.connections)
-        let surplusBytes = 2 * settings.bufferBytesMax
-        surplusBudget = SharedBudget(
-            limit: surplusBytes,
+        let unclaimedBytes = 2 * settings.bufferBytesMax
+        unclaimedBudget = SharedBudget(
+            limit: unclaimedBytes,
             in: pools.connections,
-            atLeast: surplusBytes
+            atLeast: unclaimedBytes
         )
         producingBudget = SharedBudget(
             limit: min(settings.bufferBytesMax / 2, Limits.producingBytesMax)

@@ -7,8 +7,8 @@ public enum Limits {
     static let smallRequestBytesMin = 8 * 1024
 
     /// While buffers are short: how often unfinished requests are checked, and how often in a row in vain.
-    static let inputReviewNanoseconds: UInt64 = 1_000_000_000
-    static let silentReviewsMax = 5
+    static let inputCheckNanoseconds: UInt64 = 1_000_000_000
+    static let silentChecksMax = 5
 
     /// Requests of one connection whose responses have not been sent.
     ///

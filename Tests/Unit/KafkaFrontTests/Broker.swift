@@ -60,7 +60,7 @@ final class Broker {
     }
 
     /// The bytes of unsent responses on all shards.
-    var responseBytes: Int { fronts.reduce(0) { $0 + $1.context.sessions.responses.localBytes } }
+    var responseBytes: Int { fronts.reduce(0) { $0 + $1.context.buffers.responses.localBytes } }
 
     var evictionCount: Int { fronts.reduce(0) { $0 + Int($1.context.counters.evictions) } }
 

@@ -304,12 +304,12 @@ import Testing
             version: 9
         )
         let budget = KafkaFrontSettings().responseBytesMax
-        broker.front.context.sessions.addResponseBytes(budget, for: .soleTenant)
+        broker.front.context.buffers.addResponseBytes(budget, for: .soleTenant)
         try client.send(fetch("orders", from: 0, wait: 500), version: 11)
         broker.pass(milliseconds: 600)
         let empty: FetchResponse = try #require(try client.answer(version: 11))
         #expect(try values(empty).isEmpty)
-        broker.front.context.sessions.addResponseBytes(-budget, for: .soleTenant)
+        broker.front.context.buffers.addResponseBytes(-budget, for: .soleTenant)
         let fetched: FetchResponse = try client.ask(fetch("orders", from: 0), version: 11)
         #expect(try values(fetched) == ["0:a"])
     }

@@ -37,7 +37,7 @@ import Testing
             for (index, (client, _)) in streams.enumerated() where !client.channel.isReadPaused {
                 try client.send(Array(rests[index].prefix(Self.readBytes)))
                 rests[index] = rests[index].dropFirst(Self.readBytes)
-                peak = max(peak, shared.bufferBudget.used + shared.surplusBudget.used)
+                peak = max(peak, shared.bufferBudget.used + shared.unclaimedBudget.used)
             }
             broker.workers.runAll()
             broker.passTick()
@@ -90,7 +90,7 @@ import Testing
         }
         #expect(patient.isOpen)
         let shared = broker.front.context.shared
-        #expect(shared.bufferBudget.used + shared.surplusBudget.used < Self.bufferBytes)
+        #expect(shared.bufferBudget.used + shared.unclaimedBudget.used < Self.bufferBytes)
         #expect(broker.evictionCount == silent.count { !$0.isOpen })
     }
 
@@ -105,7 +105,7 @@ import Testing
         for client in flood { try client.send(Array(request(of: 1_000_000).prefix(100_000))) }
         broker.pass(milliseconds: 50)
         #expect(flood.contains { !$0.isOpen } == isFull)
-        #expect((broker.front.context.shared.surplusBudget.used < 3 * Self.bufferBytes) == isFull)
+        #expect((broker.front.context.shared.unclaimedBudget.used < 3 * Self.bufferBytes) == isFull)
         #expect(other.isOpen)
     }
 

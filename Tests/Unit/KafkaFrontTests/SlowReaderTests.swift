@@ -110,7 +110,7 @@ import Testing
         #expect(slow.allSatisfy { $0.isOpen })
         // Other responses fill the budget until two of the four have to go.
         let others = KafkaFrontSettings().responseBytesMax / 2 - slowBytes / 2
-        broker.front.context.sessions.addResponseBytes(others, for: .soleTenant)
+        broker.front.context.buffers.addResponseBytes(others, for: .soleTenant)
         // Who has just taken something is waited for.
         slow[0].reads(atMost: 1)
         broker.pass(milliseconds: 1_000)

@@ -105,7 +105,7 @@ public final class BufferQueue {
     }
 
     /// What any claim gets at once, so that small commands never wait for large ones.
-    public var smallBytes: Int
+    public private(set) var smallBytes: Int
 
     private var account: BudgetAccount
     private let leavesHeadroom: Bool
@@ -133,6 +133,11 @@ public final class BufferQueue {
     ) {
         (self.account, self.smallBytes) = (account, smallBytes)
         (self.leavesHeadroom, self.schedule) = (leavesHeadroom, schedule)
+    }
+
+    /// Sets ``smallBytes`` so that all connections together get `totalBytes` at once, within the bounds.
+    public func divide(_ totalBytes: Int, among count: Int, within bounds: ClosedRange<Int>) {
+        smallBytes = min(max(totalBytes / max(1, count), bounds.lowerBound), bounds.upperBound)
     }
 
     public var hasWaiters: Bool { !waiting.isEmpty }

@@ -16,6 +16,7 @@ final class HandlerContext {
     let shared: KafkaNodeState
     let router: ShardRouter
     let sessions: SessionRegistry
+    var buffers: SessionBuffers { sessions.buffers }
     let metadata: MetadataCache
     let deferred = DeferredRequests()
     private let catalogs = VisibleCatalogs()

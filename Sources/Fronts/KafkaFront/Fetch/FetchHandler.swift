@@ -128,7 +128,7 @@ final class FetchHandler: RequestHandler {
         for id in woken.count > 1 ? woken.once : woken {
             guard let call = operations[id]?.call else { continue }
             // Responses that are merely unflushed must not use up the budget of the other consumers.
-            if context.sessions.recordAllowance(of: call) == 0 { context.sessions.flushAll() }
+            if context.buffers.recordAllowance(of: call) == 0 { context.sessions.flushAll() }
             if let operation = operations[id] { wake(operation) }
         }
     }
@@ -196,7 +196,7 @@ final class FetchHandler: RequestHandler {
         context.router.scatter(pass.partitions) { front, partitions, completion in
             completion(front.reader.read(partitions, options))
         } completion: { [self] (results: [PartitionFetchResult]) in
-            if isRemote, context.sessions.recordAllowance(of: operation.call) == 0 {
+            if isRemote, context.buffers.recordAllowance(of: operation.call) == 0 {
                 context.sessions.flushAll()
             }
             finishPass(operation, pass, options, results)
@@ -226,7 +226,7 @@ final class FetchHandler: RequestHandler {
     }
 
     private func limitToAllowance(_ options: inout FetchOptions) {
-        let allowance = context.sessions.recordAllowance(of: options.call)
+        let allowance = context.buffers.recordAllowance(of: options.call)
         options.bytesMax = min(options.bytesMax, allowance)
         if allowance == 0 { options.mayReturnRecords = false }
     }

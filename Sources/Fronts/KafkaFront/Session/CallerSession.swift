@@ -55,23 +55,23 @@ final class CallerSession: FlushableSession {
     let claim: BufferQueue.Claim
 
     /// Bytes of partial and backlogged requests beyond the claim; a small request makes no claim.
-    private(set) var surplusBytes = 0 {
-        didSet { context.sessions.surplus.add(surplusBytes - oldValue, for: holder) }
+    private(set) var unclaimedBytes = 0 {
+        didSet { context.buffers.unclaimed.add(unclaimedBytes - oldValue, for: holder) }
     }
 
     /// Bytes of queued responses, including ``reservedBytes``.
     private(set) var responseBytes = 0 {
-        didSet { context.sessions.addResponseBytes(responseBytes - oldValue, for: holder) }
+        didSet { context.buffers.addResponseBytes(responseBytes - oldValue, for: holder) }
     }
 
     /// Bytes of requests that have started and have no response yet; a sole tenant is not charged.
     private var pendingBytes = 0 {
-        didSet { context.sessions.pending.add(pendingBytes - oldValue, for: holder) }
+        didSet { context.buffers.pending.add(pendingBytes - oldValue, for: holder) }
     }
 
     /// The same of a producer, for every tenant.
     private var producingBytes = 0 {
-        didSet { context.sessions.producing.add(producingBytes - oldValue, for: holder) }
+        didSet { context.buffers.producing.add(producingBytes - oldValue, for: holder) }
     }
 
     /// An upper bound of the records that are being read from disk for this session.
@@ -85,7 +85,7 @@ final class CallerSession: FlushableSession {
         isInternal = internalCaller != nil
         login = Login(authenticatedAs: internalCaller ?? .anonymous)
         isPrivate = listener.isEncrypted
-        claim = BufferQueue.Claim(on: front.context.sessions.requests, for: .soleTenant)
+        claim = BufferQueue.Claim(on: front.context.buffers.requests, for: .soleTenant)
     }
 
     /// Registers the session; false if the node takes no more.
@@ -149,18 +149,18 @@ final class CallerSession: FlushableSession {
     func reserveInput() -> Bool {
         guard backlog.isEmpty else { return false }
         guard let needed = connection?.frames.heldBytes,
-            needed > context.sessions.requests.smallBytes
+            needed > context.buffers.requests.smallBytes
         else {
             return true
         }
         guard claim.reserve(needed) else { return false }
-        if surplusBytes > 0 { countBytes() }
+        if unclaimedBytes > 0 { countBytes() }
         return true
     }
 
     func endInput() {
         countBytes()
-        context.sessions.enforceBufferBudget(of: holder)
+        context.buffers.enforceBufferBudget(of: holder)
     }
 
     func scheduleFlush() { context.sessions.scheduleFlush(self) }
@@ -220,11 +220,11 @@ final class CallerSession: FlushableSession {
             if slot != nil { context.quotas.noteRejectedConnection(.share, of: payer) }
             return false
         }
-        let held = (surplusBytes, responseBytes)
-        (surplusBytes, responseBytes, pendingBytes, producingBytes) = (0, 0, 0, 0)
+        let held = (unclaimedBytes, responseBytes)
+        (unclaimedBytes, responseBytes, pendingBytes, producingBytes) = (0, 0, 0, 0)
         holder = payer
         claim.transfer(to: payer)
-        (surplusBytes, responseBytes) = held
+        (unclaimedBytes, responseBytes) = held
         return true
     }
 
@@ -321,7 +321,7 @@ final class CallerSession: FlushableSession {
             && replies.openBytes < Limits.unansweredBytesMax
             && replies.waitingBytes + reservedBytes < Limits.queuedBytesMax
             && !(isProducer && front.appender.shouldPauseProducers(of: holder))
-            && (pendingBytes == 0 || context.sessions.pending.available(to: holder) > 0)
+            && (pendingBytes == 0 || context.buffers.pending.available(to: holder) > 0)
             && !gate.isHolding(at: context.now) && (backlog.isEmpty || mayAnswer)
     }
 
@@ -338,12 +338,12 @@ final class CallerSession: FlushableSession {
         }
         guard !login.isRaw, !context.isShuttingDown else { return false }
         if request.byteCount > Limits.bulkRequestBytes,
-            context.sessions.pending.available(to: holder) <= 0
+            context.buffers.pending.available(to: holder) <= 0
         {
             return BudgetDelay.requests.note()
         }
         // The partitions and the journal reject what is beyond their limits, which such a producer would lose.
-        if context.sessions.isCrowded(for: holder), request.expectsNoResponse {
+        if context.buffers.isFullOfProduces(for: holder), request.expectsNoResponse {
             return BudgetDelay.requests.note()
         }
         let scope = scope(of: login.identity(at: context.now))
@@ -377,7 +377,7 @@ final class CallerSession: FlushableSession {
         if needed < claim.reservedBytes { claim.settle(reserved: needed) }
         // Most pages of a large buffer are untouched until its bytes arrive.
         let resident = max(received, min(needed, Limits.smallRequestBytes))
-        surplusBytes = max(0, resident - claim.reservedBytes)
+        unclaimedBytes = max(0, resident - claim.reservedBytes)
         pendingBytes = holder == .soleTenant ? 0 : replies.openBytes
         producingBytes = replies.openProduceCount > 0 ? replies.openBytes : 0
         responseBytes = replies.waitingBytes + reservedBytes

@@ -29,8 +29,8 @@ public final class KafkaSession: ProtocolSession {
     private var lastWrite = Instant.zero
     private var isReadPaused = false
 
-    /// The reviews since the client last made progress, and the input that has arrived meanwhile.
-    private var silence = (reviews: 0, byteCount: 0)
+    /// The checks since the client last made progress, and the input that has arrived meanwhile.
+    private var silence = (checks: 0, byteCount: 0)
 
     /// Whether `writeReplies` is running; the channel may call back during it.
     private var isWriting = false
@@ -78,7 +78,7 @@ public final class KafkaSession: ProtocolSession {
         let limits = limits
         // Dispatching a request can close the session, which resets `frames`.
         var frames = exchange(&self.frames, with: RequestFrames())
-        frames.allocatesAhead = context.sessions.hasSpareBuffers
+        frames.allocatesAhead = context.buffers.hasSpareBuffers
         frames.bytesMax = caller.needsLogin ? limits.loginBytes : limits.requestBytes
         frames.produceBytesMax = context.shared.settings.produceBytesMax(
             for: caller.holder,
@@ -173,17 +173,17 @@ public final class KafkaSession: ProtocolSession {
     }
 
     /// Whether the client has long sent next to nothing, although the node did not hold it up.
-    var isSilent: Bool { silence.reviews > Limits.silentReviewsMax }
+    var isSilent: Bool { silence.checks > Limits.silentChecksMax }
 
     /// Counts the client's silence, and passes on an overdraft that it does not use or that other tenants need.
     ///
-    /// Counting reviews, and not time, keeps a pause of the node from being blamed on its clients.
-    func reviewInput() {
+    /// Counting checks, and not time, keeps a pause of the node from being blamed on its clients.
+    func checkInput() {
         let claim = caller.claim
         let isHeldUp =
             isDisconnected || claim.isWaiting || isReadPaused && channel?.isWritable == true
-        silence.reviews = isHeldUp ? 0 : silence.reviews + 1
-        guard claim.delaysOtherHolders || claim.isOverdrawn && silence.reviews > 1 else { return }
+        silence.checks = isHeldUp ? 0 : silence.checks + 1
+        guard claim.delaysOtherHolders || claim.isOverdrawn && silence.checks > 1 else { return }
         claim.settle(reserved: 0)
         caller.countBytes()
     }
@@ -237,7 +237,7 @@ public final class KafkaSession: ProtocolSession {
                 && caller.startBackloggedRequest()
             guard byteCount > 0 else { return }
             context.counters.sentBytes &+= UInt64(byteCount)
-            (lastWrite, silence.reviews) = (context.now, 0)
+            (lastWrite, silence.checks) = (context.now, 0)
             channel.flush()
         }
     }

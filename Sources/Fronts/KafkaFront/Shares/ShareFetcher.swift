@@ -201,7 +201,7 @@ final class ShareFetcher: RequestHandler {
         of operation: Operation
     ) -> [Order] {
         guard !ready.isEmpty,
-            case let allowance = context.sessions.recordAllowance(of: operation.caller.call),
+            case let allowance = context.buffers.recordAllowance(of: operation.caller.call),
             allowance > 0
         else { return [] }
         var (shares, remaining) = (
