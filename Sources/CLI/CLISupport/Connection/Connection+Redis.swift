@@ -24,6 +24,8 @@ extension Connection {
         case .rejected(let text) where RedisErrorCode(of: text) == .loginRequired:
             return loginRequired
         case .rejected(let text) where RedisErrorCode(of: text) == .clusterDown:
+            // A Redis error has no field for its outcome.
+            guard text.contains("not executed") else { return outcomeUnknown(error.description) }
             return unavailable(error.description)
         case .rejected(let text):
             return CommandFailure(

@@ -50,12 +50,12 @@ package struct Connection: Sendable {
     }
 
     /// The node has responded that the cluster cannot serve the request now; every protocol reports it so.
-    func unavailable(_ message: String) -> CommandFailure {
+    func unavailable(_ message: String, fix: String? = nil) -> CommandFailure {
         CommandFailure(
             .unavailable,
             failure: message,
-            cause: "a node or its quorum did not answer",
-            fix: "try again, or check the cluster: \(statusCommand)"
+            cause: "a node, its data or its quorum is unavailable",
+            fix: fix ?? "try again, or check the cluster: \(statusCommand)"
         )
     }
 

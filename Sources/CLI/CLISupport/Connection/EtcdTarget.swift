@@ -61,7 +61,8 @@ package struct EtcdTarget {
         }
         switch error.reason {
         case .throttled: return connection.throttled(message)
-        case .noLeader, .unavailable: return connection.unavailable(message)
+        case .noLeader, .unavailable:
+            return connection.unavailable(status.parts.failure, fix: status.parts.fix)
         case .outcomeUnknown, .timedOut, .proposalTimedOut:
             return connection.outcomeUnknown(message)
         default: break

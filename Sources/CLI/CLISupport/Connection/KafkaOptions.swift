@@ -125,7 +125,8 @@ package struct KafkaOptions: ParsableArguments {
 
     /// Kafka calls these retriable, although they are also the response of a healthy cluster.
     private static let retriableRejections: [KafkaErrorCode] = [
-        .corruptMessage, .unknownTopicOrPartition, .listenerNotFound,
+        .corruptMessage, .unknownTopicOrPartition, .unknownTopicID, .listenerNotFound,
+        .kafkaStorageError, .concurrentTransactions,
     ]
 
     /// The kind of resource that an authorization error is about; nil for any other error.

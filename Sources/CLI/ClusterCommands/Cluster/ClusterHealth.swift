@@ -51,6 +51,10 @@ extension Cluster {
                             + "damage, see docs/operations/recovery.md#damaged-data"
                     )
                 }
+                // Scripts must tell a node that cannot report from a cluster that does not exist yet.
+                if case .refused = error, failure.exitCode == .unavailable {
+                    failure.exitCode = .failure
+                }
                 if error.isFromTwoClusters { failure.exitCode = .degraded }
                 throw failure
             }

@@ -246,7 +246,9 @@ extension CommandError {
     static let noLease = CommandError(
         "CLUSTERDOWN this node is not in contact with a majority; the command was not executed"
     )
-    static let noMembers = CommandError("CLUSTERDOWN no node holds the cache: it needs --resp")
+    static let noMembers = CommandError(
+        "CLUSTERDOWN no node holds the cache: it needs --resp; the command was not executed"
+    )
 
     fileprivate static func notClearable(_ prefix: String) -> CommandError {
         CommandError(
