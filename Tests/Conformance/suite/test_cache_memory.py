@@ -188,6 +188,7 @@ STALLED = {
     "blocked with many keys": ("large", encode(b"BLPOP", *[b"q%d" % n for n in range(10_000)], b"0")),
     "incomplete with many keys": ("large", encode(b"DEL", *[b"q%d" % n for n in range(10_000)])[:-30]),
     "backlog behind a blocked command": ("large", encode(b"BLPOP", b"q", b"0") + encode(b"ECHO", PART) * 15),
+    "watched keys": ("v:large", encode(b"WATCH", *[b"v:%04d" % n + b"k" * 1_000 for n in range(1_024)])),
     "subscriber": ("large", encode(b"SUBSCRIBE", b"news")),
     "subscriptions": ("large", encode(b"SUBSCRIBE", *[b"c%d" % n for n in range(2_000)])),
 }
@@ -225,6 +226,22 @@ def test_stalled_clients_hold_little(site, name, clients):
 @pytest.mark.parametrize("name", STALLED)
 def test_many_stalled_clients_hold_little(site, name, forwards):
     stall(site, name, forwards, clients=400)
+
+
+@pytest.mark.long
+def test_subscriptions_count_on_every_node(site):
+    with ExitStack() as stack:
+        replies = set()
+        for number in range(900):
+            connection = stack.enter_context(site.connect(site.nodes[number % 3]))
+            connection.socket.sendall(encode(b"PSUBSCRIBE", *[b"p%d-%d*" % (number, n) for n in range(40)]))
+            kind, reply = connection.read()
+            replies.add(reply.split()[0] if kind == "-" else reply[0][1])
+        assert replies == {b"psubscribe", b"OOM"}
+    for node in site.nodes:
+        with site.connect(node) as connection:
+            patterns = [b"again%d*" % n for n in range(1_000)]
+            wait_until(lambda words=patterns, to=connection: to.call("PSUBSCRIBE", *words)[0] == "*", "room")
 
 
 def assert_one_is_closed(*connections):

@@ -279,6 +279,27 @@ def test_many_clients_of_the_largest_values(make_cluster):
 
 
 @pytest.mark.long
+def test_waiting_candidates_count_with_their_values(make_cluster):
+    cluster = start_open(make_cluster(1, start=False), "--memory", "128MiB")
+    client, name = cluster.etcd(), rpc.PutRequest(key=b"election").SerializeToString()
+    campaign = client.channel.unary_unary("/v3electionpb.Election/Campaign")
+    # The tag of field 3, then the length and the bytes.
+    value = b"\x1a" + rpc.RangeRequest(range_end=LARGE[: MIB // 2]).SerializeToString()[1:]
+    calls = []
+    for lease in range(1, 401):
+        client.lease.LeaseGrant(rpc.LeaseGrantRequest(ID=lease, TTL=600))
+        calls.append(campaign.future(name + rpc.LeaseGrantRequest(ID=lease).SerializeToString() + value))
+        entered = b"election/%x" % lease
+        wait_until(
+            lambda key=entered: calls[-1].done() or client.get(key, keys_only=True) is not None, "a place"
+        )
+    errors = {call.exception().details() for call in calls if call.done() and call.exception()}
+    assert errors == {"etcdserver: too many requests"}
+    assert 10 < sum(not call.done() for call in calls) < 100
+    assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
+
+
+@pytest.mark.long
 def test_commands_on_a_large_durable_key_take_turns(make_cluster):
     node = start_open(make_cluster(1, start=False), "--memory", "128MiB").nodes[0]
     count, cache = 190_000, cache_of(node)

@@ -49,6 +49,21 @@ import Testing
         #expect(again.message == "etcdserver: requested lease not found")
     }
 
+    @Test func aLongQueueOfRenewalsIsChargedUntilItIsEmpty() throws {
+        let client = try TestClient(Node())
+        let stream = client.open(.leaseKeepAlive)
+        try client.exchange()
+        let budget = client.node.front.context.budgets.calls
+        let idle = budget.used
+        for _ in 0..<3_000 {
+            client.http.sendMessage(stream, LeaseKeepAliveRequest(id: 7).encoded)
+        }
+        try client.send(client.http.takeOutput())
+        #expect(budget.used > idle + 10_000)
+        try client.exchange()
+        #expect(client.reply(stream).messages.count == 3_000 && budget.used == idle)
+    }
+
     @Test func aStreamOfRenewalsAnswersEachInOrderAndEndsWithTheClient() throws {
         let client = try TestClient(Node())
         let _: LeaseGrantResponse = try client.call(

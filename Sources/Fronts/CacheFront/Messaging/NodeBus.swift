@@ -40,6 +40,9 @@ final class NodeBus {
         /// When a message of each tenant was last not passed on.
         var missed: [TenantID: Instant] = [:]
 
+        /// The memory that its topics take on this node.
+        var charges: [TenantID: BudgetLease] = [:]
+
         init(_ id: NodeID) { self.id = id }
     }
 
@@ -168,11 +171,11 @@ final class NodeBus {
         case .count:
             guard let topic = frame.topic else { return }
             let count = Int(UInt32(clamping: frame.number >> 2))
-            if link.state.staged == nil { audience.update(topic, on: peer) { _ in count } }
+            if link.state.staged == nil { setCount(count, of: topic, on: peer) }
             link.state.staged?[topic] = count
         case .synced:
             for (topic, count) in link.state.staged.take() ?? [:] {
-                audience.update(topic, on: peer) { _ in count }
+                setCount(count, of: topic, on: peer)
             }
         case .missed:
             let now = now.number
@@ -184,6 +187,22 @@ final class NodeBus {
                 link.send(BusFrame(verb: .answer, number: frame.number, words: $0).encoded)
             }
         }
+    }
+
+    private func setCount(_ count: Int, of topic: Topic, on id: NodeID) {
+        var former = 0
+        audience.update(topic, on: id) {
+            former = $0
+            return count
+        }
+        guard (former > 0) != (count > 0), let peer = peers.first(where: { $0.id == id }) else {
+            return
+        }
+        let held = peer.charges.removeValue(forKey: topic.tenant)?.amount ?? 0
+        let total = held + (count > 0 ? topic.heldBytes : -topic.heldBytes)
+        guard total > 0 else { return }
+        let holder = context.shard.metadata?.tenancy.holder(of: topic.tenant) ?? .soleTenant
+        peer.charges[topic.tenant] = BudgetLease(total, of: node.buffers, for: holder)
     }
 
     /// Hands a message to this node's subscribers, and returns the counts of the topics that match it.
@@ -250,7 +269,7 @@ final class NodeBus {
         for case (_, let tenant?, _) in exchange(&link.state.unacknowledged, with: []) {
             peer.missed[tenant] = now
         }
-        for topic in audience.topics(on: peer.id) { audience.update(topic, on: peer.id) { _ in 0 } }
+        for topic in audience.topics(on: peer.id) { setCount(0, of: topic, on: peer.id) }
         for answer in exchange(&link.state.questions, with: [:]).valuesByKey { answer([]) }
     }
 

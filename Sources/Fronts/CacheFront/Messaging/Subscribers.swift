@@ -128,7 +128,8 @@ final class Subscriber {
         if adds { try checkRoom(for: named) }
         if topics.isEmpty { since = front.node.now().instant }
         if named.isEmpty { named = topics.filter { $0.kind == kind }.sorted() }
-        defer { front.subscribers.announce(named, for: access.holder) }
+        let changed = named.filter { topics.contains($0) != adds }
+        defer { front.subscribers.announce(changed, for: access.holder) }
         return (named.isEmpty ? [nil] : named.map(Optional.some)).map { topic in
             if let topic { set(topic, isSubscribed: adds) }
             return RESPWriter.encode(version) { reply in
@@ -186,8 +187,9 @@ final class Subscriber {
                 "ERR the subscriptions of a connection can take at most \(Self.topicBytesMax) bytes"
             )
         }
-        // Half of the room is left for the announcements, and for the first messages.
-        let room = max(0, front.node.buffers.available(to: access.holder)) / 2
+        // A quarter is left for the announcements, and for requests.
+        let buffers = front.node.buffers
+        let room = max(0, buffers.available(to: access.holder) - buffers.limit / 4)
         guard total <= front.buffers.smallBytes || total - topicBytes <= room else {
             front.node.noteShortageOfBuffers()
             throw CommandError("OOM the node has no memory for more subscriptions: try again later")
@@ -209,7 +211,7 @@ extension Audience.Topic {
     fileprivate var announcedBytes: Int { 128 + name.count }
 
     /// A pattern is compiled to 2 KiB for every 64 bytes.
-    fileprivate var heldBytes: Int {
+    var heldBytes: Int {
         384 + name.count + (kind == .pattern ? 2_048 * (name.count / 64 + 1) : 0)
     }
 }

@@ -172,7 +172,7 @@ final class Round {
     }
 
     /// Writes the replies that are complete and next in turn, and returns whether the round is over.
-    func emit(into output: inout RESPWriter, watched: inout [CacheKey: Int64]) -> Bool {
+    func emit(into output: inout RESPWriter, watched: inout WatchedKeys) -> Bool {
         if isTransaction {
             guard calls.allSatisfy(\.isAnswered) else { return false }
             let verdicts = calls[..<checkCount].compactMap(\.reply)
@@ -204,7 +204,7 @@ final class Round {
         _ reply: ByteSlice,
         of call: borrowing Call,
         into output: inout RESPWriter,
-        watched: inout [CacheKey: Int64]
+        watched: inout WatchedKeys
     ) {
         let command = call.operation?.command
         if command == .flushdb || command == .flushall, !reply.isErrorReply { isFlushed = true }
@@ -212,7 +212,7 @@ final class Round {
             return output.encoded(reply)
         }
         if let version = reply.decoded.integer {
-            watched[key] = watched[key] ?? version
+            watched.add(key, at: version)
         } else {
             watchError = watchError ?? reply
         }

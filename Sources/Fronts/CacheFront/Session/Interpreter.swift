@@ -61,9 +61,9 @@ final class Interpreter {
 
     var isIdle: Bool { round == nil }
 
-    var isInTransaction: Bool { transaction.isOpen }
+    var isInTransaction: Bool { transaction.isOpen || transaction.watched.heldBytes > 0 }
 
-    var heldBytes: Int { (round?.heldBytes ?? 0) + (transaction.queue?.heldBytes ?? 0) }
+    var heldBytes: Int { (round?.heldBytes ?? 0) + transaction.heldBytes }
 
     /// Whether RESP2's subscribed mode restricts the commands.
     private var isListening: Bool { output.version == .two && client.subscriber.isSubscribed }
@@ -354,7 +354,8 @@ final class Interpreter {
             guard !transaction.isOpen else {
                 throw CommandError("ERR Command 'watch' not allowed inside a transaction")
             }
-            guard transaction.watched.count + request.count - 1 <= Limits.watchedKeys else {
+            guard transaction.watched.versions.count + request.count - 1 <= Limits.watchedKeys
+            else {
                 throw CommandError("ERR a connection can watch at most \(Limits.watchedKeys) keys")
             }
         }
@@ -488,7 +489,7 @@ final class Interpreter {
             let user = request.count == 3 ? request[1] : ByteSlice(LoginAttempt.defaultUser)
             return try logIn(user, request[request.count - 1])
         case .hello where !transaction.isOpen: return try greet(Hello(request))
-        case .unwatch where !transaction.isOpen: transaction.watched = [:]
+        case .unwatch where !transaction.isOpen: transaction.watched = WatchedKeys()
         case .script:
             try manageScripts(request)
             return .proceeded

@@ -1,5 +1,22 @@
 internal import MartletCacheStore
 internal import MartletFormats
+internal import MartletModel
+
+/// The version of each key when its connection first watched it.
+struct WatchedKeys {
+    /// A key's memory beside its name.
+    private static let entryBytes = 128
+
+    private(set) var versions: [CacheKey: Int64] = [:]
+    private(set) var heldBytes = 0
+
+    mutating func add(_ key: CacheKey, at version: Int64) {
+        guard versions[key] == nil else { return }
+        let own = CacheKey(key.bytes.compacted, partition: key.partition, database: key.database)
+        versions[own] = version
+        heldBytes += Self.entryBytes + key.bytes.count
+    }
+}
 
 /// A connection's watched keys, and the commands that it has queued since `MULTI`.
 struct Transaction {
@@ -11,8 +28,7 @@ struct Transaction {
         case failed
     }
 
-    /// The version of each key when it was first watched.
-    var watched: [CacheKey: Int64] = [:]
+    var watched = WatchedKeys()
     var scripts = QueuedScripts()
     private var state = State.none
 
@@ -20,6 +36,8 @@ struct Transaction {
 
     /// Nil outside a transaction, and in one that has failed.
     var queue: Round? { if case .queuing(let round) = state { round } else { nil } }
+
+    var heldBytes: Int { watched.heldBytes + (queue?.heldBytes ?? 0) }
 
     mutating func begin(in database: UInt8) throws(CommandError) {
         guard !isOpen else {
@@ -44,7 +62,7 @@ struct Transaction {
         guard let round = queue else {
             throw CommandError("EXECABORT Transaction discarded because of previous errors.")
         }
-        round.addChecks(of: watched)
+        round.addChecks(of: watched.versions)
         round.scriptsToLoad = scripts.evaluated
         return round
     }

@@ -3,6 +3,7 @@ internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
+internal import MartletNodeRuntime
 
 /// The Lease service.
 final class LeaseHandler: MovableCallHandler {
@@ -22,6 +23,9 @@ final class LeaseHandler: MovableCallHandler {
         /// Leases to renew once fewer renewals are in flight, in the client's order.
         var queued = Deque<Int64>()
 
+        /// The memory of a long queue.
+        var memory: BudgetLease?
+
         /// The client sends no more requests, so the call ends with the last outcome.
         var isHalfClosed = false
 
@@ -33,6 +37,7 @@ final class LeaseHandler: MovableCallHandler {
                 let lease = queued.popFirst()
             else { return nil }
             inFlight.append(lease)
+            if queued.isEmpty, memory.take() != nil { queued = [] }
             return lease
         }
     }
@@ -168,15 +173,24 @@ final class LeaseHandler: MovableCallHandler {
     }
 
     private func enqueueRenewal(of lease: Int64, _ call: Call) {
-        guard streams[call.id]?.queued.count ?? 0 < Limits.keepAlivesWaitingMax else {
-            return calls.fail(call, ErrorMapping.tooManyRequests)
-        }
+        guard reserveRenewal(call) else { return calls.fail(call, ErrorMapping.tooManyRequests) }
         if let token = streams[call.id]?.token, let machine = calls.machine(call), machine.isGuarded
         {
             _ = authenticator.login(by: token, in: call.group, machine.keyspace.access)
         }
         streams[call.id]?.queued.append(lease)
         startRenewals(call)
+    }
+
+    /// Whether the stream's queue may take one more lease.
+    private func reserveRenewal(_ call: Call) -> Bool {
+        let (count, budgets) = (streams[call.id]?.queued.count ?? 0, calls.context.budgets)
+        guard count < Limits.keepAlivesWaitingMax else { return false }
+        let byteCount = count * MemoryLayout<Int64>.size
+        guard byteCount > streams[call.id]?.memory?.amount ?? Limits.callBytes else { return true }
+        guard budgets.hasRoomForLongCall(of: call.holder) else { return false }
+        streams[call.id]?.memory = BudgetLease(2 * byteCount, of: budgets.calls, for: call.holder)
+        return true
     }
 
     private func startRenewals(_ call: Call) {
