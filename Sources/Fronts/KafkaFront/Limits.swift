@@ -20,7 +20,14 @@ public enum Limits {
     /// It exceeds what a disk writes during one sync, so it does not limit a producer's throughput.
     static let unansweredBytesMax = 16 << 20
 
-    /// The same for a node's producers with acks=0: half of what a partition or a journal takes uncommitted.
+    /// The memory of a request in progress beside its bytes, and the size up to which a fetch may always wait.
+    static let openRequestBytes = 1 << 10
+    static let smallFetchBytes = 4 << 10
+
+    /// A SCRAM client's first message, which is kept in several copies until its second.
+    static let scramOpeningBytesMax = 4 << 10
+
+    /// The unanswered bytes of a node's producers with acks=0: half of what a partition or a journal takes uncommitted.
     static let producingBytesMax = 32 << 20
 
     /// Bytes of one connection's queued responses and disk reads at which it is no longer read.

@@ -3,15 +3,17 @@ internal import MartletNodeSettings
 internal import MartletSystemEnvironment
 internal import NIOCore
 
-/// A node's limits on open connections, which follow from its file descriptor budget.
+/// A node's limits on open connections, which follow from its file descriptors and its memory.
 struct ConnectionGates: Sendable {
     let clients: ConnectionGate
 
     /// A separate limit, so that the HTTP port works when clients have used up theirs.
     private let monitoring: ConnectionGate
 
-    init(shardCount: Int, log: Log) {
-        clients = Self.gate(log) { Descriptors.budget.withShards(shardCount).clientConnections }
+    init(_ configuration: NodeConfiguration, shardCount: Int, log: Log) {
+        clients = Self.gate(log) { [fitting = configuration.connectionsInMemory] in
+            min(Descriptors.budget.withShards(shardCount).clientConnections, fitting)
+        }
         monitoring = Self.gate(log) { Descriptors.budget.httpConnections }
     }
 
@@ -30,6 +32,16 @@ struct ConnectionGates: Sendable {
             log.tell(LogRecord(.warn, "rejected a connection", fields))
         }
     }
+}
+
+extension NodeConfiguration {
+    /// A connection takes up to half of this outside the pools.
+    private static let connectionBytes = 64 << 10
+
+    fileprivate var connectionsInMemory: Int { memory.limit.bytes / Self.connectionBytes }
+
+    /// What the tenants of one port may open, because all ports draw on the same descriptors and memory.
+    var portConnections: Int { min(Descriptors.budget.clientConnections, connectionsInMemory) / 2 }
 }
 
 extension ConnectionGate {

@@ -96,7 +96,7 @@ final class ShardHost: Sendable {
             shards[$0.number].wake()
         }
         let home = shards[ShardID.home.number]
-        gates = ConnectionGates(shardCount: shards.count, log: log)
+        gates = ConnectionGates(configuration, shardCount: shards.count, log: log)
         policies = ListenerPolicy(configuration)
         let node = home.localNode
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)

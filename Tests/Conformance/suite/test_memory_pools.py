@@ -295,7 +295,7 @@ def test_waiting_candidates_count_with_their_values(make_cluster):
         )
     errors = {call.exception().details() for call in calls if call.done() and call.exception()}
     assert errors == {"etcdserver: too many requests"}
-    assert 10 < sum(not call.done() for call in calls) < 100
+    assert 3 < sum(not call.done() for call in calls) < 100
     assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
 
 

@@ -1,8 +1,9 @@
-import MartletEtcdFront
 import MartletEtcdWire
 import MartletModel
 import MartletNodeRuntime
 import Testing
+
+@testable import MartletEtcdFront
 
 @Suite struct LeasesTests {
     @Test func theServerChoosesAPositiveNumber() throws {
@@ -62,6 +63,22 @@ import Testing
         #expect(budget.used > idle + 10_000)
         try client.exchange()
         #expect(client.reply(stream).messages.count == 3_000 && budget.used == idle)
+    }
+
+    @Test func aStreamIsChargedForItsTokenAndAReadForItsRequest() throws {
+        let client = try TestClient(Node())
+        let budget = client.node.front.context.budgets.calls
+        _ = client.open(.leaseKeepAlive, fields: [("token", String(repeating: "t", count: 10_000))])
+        try client.exchange()
+        let idle = budget.used
+        #expect(idle >= 10_000)
+        let read = client.open(.range)
+        let key = ByteSlice([UInt8](repeating: 1, count: 10_000))
+        client.http.finishRequest(read, RangeRequest(key: key).encoded)
+        try client.send(client.http.takeOutput())
+        #expect(budget.used >= idle + 10_000)
+        try client.exchange()
+        #expect(client.reply(read).status == .ok && budget.used == idle)
     }
 
     @Test func aStreamOfRenewalsAnswersEachInOrderAndEndsWithTheClient() throws {

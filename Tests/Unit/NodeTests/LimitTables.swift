@@ -57,7 +57,7 @@ let limitTables: [String: String] = [
     alarms | \(n: KeyspaceLimits.alarmsMax) | ResourceExhausted
     """,
     "etcd-connections": """
-    connections | \(n: MartletEtcdFront.Limits.connectionsMax) per port, within the [open file limit](../operations/capacity.md#open-files) (tested with 10,000) | disconnected
+    connections | \(n: MartletEtcdFront.Limits.connectionsMax) per port, within the limits of [open files and memory](../operations/capacity.md#open-files) (tested with 10,000) | disconnected
     streams per connection | one per 16 KiB of `--memory`, from \(n: MartletEtcdFront.Limits.streamsPerConnectionMin) to \(n: MartletEtcdFront.Limits.streamsPerConnectionMax); `--max-concurrent-streams` if lower | clients wait
     Watch, LeaseKeepAlive and other long calls per connection | \(n: MartletEtcdFront.Limits.streamsReserved) fewer than the streams that `--memory` allows | ResourceExhausted
     request headers | \(bytes: HTTP2Limits.headerListBytesMax) in gRPC, \(bytes: MartletEtcdFront.Limits.http1HeadBytesMax) in HTTP/1 | rejected
@@ -138,7 +138,7 @@ let limitTables: [String: String] = [
     IDs | \(bytes: ShareLimits.groupIDBytesMax) for a group, \(bytes: ShareLimits.memberIDBytesMax) for a member | INVALID_REQUEST
     size of a group | \(n: CoordinatorLimits.membersMax) members, \(n: CoordinatorLimits.subscribedTopicsMax) topics | GROUP_MAX_SIZE_REACHED
     groups | \(n: CoordinatorLimits.groupsMax) per coordinator, \(n: ShareLimits.groupsPerPartitionMax) per partition | POLICY_VIOLATION
-    sessions | \(n: MartletKafkaFront.Limits.shareSessionsMax) per node, \(n: MartletKafkaFront.Limits.shareSessionsPerConnectionMax) per connection and shard | SHARE_SESSION_LIMIT_REACHED
+    sessions | \(n: MartletKafkaFront.Limits.shareSessionsMax) per node, less one for every 64 partitions in them; \(n: MartletKafkaFront.Limits.shareSessionsPerConnectionMax) per connection and shard | SHARE_SESSION_LIMIT_REACHED
     partitions in a session | \(n: MartletKafkaFront.Limits.shareSessionPartitionsMax) | INVALID_REQUEST
     record copied to a dead letter | \(bytes: MartletKafkaFront.Limits.deadLetterRecordBytesMax) | only the headers are written
     """,

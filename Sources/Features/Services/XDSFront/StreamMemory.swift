@@ -14,6 +14,9 @@ final class StreamMemory: Sendable {
         "the tenant's xDS streams have used up their share of this node's memory"
     )
 
+    /// Each name is in several sets, for each type of resource.
+    private static let bytesPerRequestByte = 8
+
     private let budget: SharedBudget
     private let holder: BudgetHolder
     private let bytes = Mutex((current: 0, largest: 0))
@@ -31,7 +34,7 @@ final class StreamMemory: Sendable {
         bytes.withLock { $0.current = 0 }
         return try await request.nextMessage { [self] count in
             let size = bytes.withLock { bytes in
-                bytes.current += count
+                bytes.current += count * Self.bytesPerRequestByte
                 guard bytes.current > bytes.largest else { return 0 }
                 budget.add(bytes.current - bytes.largest, for: holder)
                 bytes.largest = bytes.current

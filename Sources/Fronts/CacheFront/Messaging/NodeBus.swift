@@ -40,9 +40,6 @@ final class NodeBus {
         /// When a message of each tenant was last not passed on.
         var missed: [TenantID: Instant] = [:]
 
-        /// The memory that its topics take on this node.
-        var charges: [TenantID: BudgetLease] = [:]
-
         init(_ id: NodeID) { self.id = id }
     }
 
@@ -57,6 +54,9 @@ final class NodeBus {
     private var lastQuestion: UInt64 = 0
     private var shardAnswers: [UInt64: Answer] = [:]
     private var isUsed = false
+
+    /// The memory of the topics that have subscribers on other nodes.
+    private var charges: [TenantID: BudgetLease] = [:]
 
     /// When this node last reached a majority.
     private var connectedAt = Instant.zero
@@ -190,19 +190,15 @@ final class NodeBus {
     }
 
     private func setCount(_ count: Int, of topic: Topic, on id: NodeID) {
-        var former = 0
-        audience.update(topic, on: id) {
-            former = $0
-            return count
-        }
-        guard (former > 0) != (count > 0), let peer = peers.first(where: { $0.id == id }) else {
-            return
-        }
-        let held = peer.charges.removeValue(forKey: topic.tenant)?.amount ?? 0
-        let total = held + (count > 0 ? topic.heldBytes : -topic.heldBytes)
+        var isRemote: Bool { audience.counts(of: topic).keys.contains { $0 != context.shard.node } }
+        let wasRemote = isRemote
+        audience.update(topic, on: id) { _ in count }
+        guard isRemote != wasRemote else { return }
+        let held = charges.removeValue(forKey: topic.tenant)?.amount ?? 0
+        let total = held + (wasRemote ? -topic.heldBytes : topic.heldBytes)
         guard total > 0 else { return }
         let holder = context.shard.metadata?.tenancy.holder(of: topic.tenant) ?? .soleTenant
-        peer.charges[topic.tenant] = BudgetLease(total, of: node.buffers, for: holder)
+        charges[topic.tenant] = BudgetLease(total, of: node.buffers, for: holder)
     }
 
     /// Hands a message to this node's subscribers, and returns the counts of the topics that match it.

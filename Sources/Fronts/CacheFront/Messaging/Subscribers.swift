@@ -187,10 +187,14 @@ final class Subscriber {
                 "ERR the subscriptions of a connection can take at most \(Self.topicBytesMax) bytes"
             )
         }
-        // A quarter is left for the announcements, and for requests.
-        let buffers = front.node.buffers
-        let room = max(0, buffers.available(to: access.holder) - buffers.limit / 4)
-        guard total <= front.buffers.smallBytes || total - topicBytes <= room else {
+        // Half is left for requests and messages, because no node can shed another's subscriptions.
+        let (buffers, holder) = (front.node.buffers, access.holder)
+        let room = holder.available(
+            limit: buffers.limit / 2,
+            used: buffers.used,
+            held: buffers.held(by: holder)
+        )
+        guard total <= front.buffers.smallBytes || total - topicBytes <= max(0, room) else {
             front.node.noteShortageOfBuffers()
             throw CommandError("OOM the node has no memory for more subscriptions: try again later")
         }

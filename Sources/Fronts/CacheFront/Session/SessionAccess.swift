@@ -72,6 +72,9 @@ final class SessionAccess {
         guard let name = String(validating: user.array, as: UTF8.self) else {
             throw CommandError("WRONGPASS the user name is not valid UTF-8")
         }
+        guard user.count + secret.count <= Limits.anonymousRequestBytes else {
+            throw CommandError("WRONGPASS the user name or the password is too long")
+        }
         LoginAttempt(session: session, host: host, user: name, secret: secret.compacted).start(
             on: front
         )

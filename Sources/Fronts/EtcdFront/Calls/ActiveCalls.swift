@@ -148,7 +148,7 @@ final class ActiveCalls {
     private let connections: ConnectionRegistry
     private var entries = SlotTable<Entry>()
     private var jobs = SlotMap<ShardContext.Job>()
-    private var electionLeases = SlotMap<BudgetLease>()
+    var memory = CallMemory()
     private var remoteCalls: [CallAddress: SlotID] = [:]
 
     init(_ context: ShardContext, _ connections: ConnectionRegistry) {
@@ -239,20 +239,6 @@ final class ActiveCalls {
     }
 
     func setPaused(_ call: Call, _ isPaused: Bool) { entries[call.id]?.isPaused = isPaused }
-
-    /// Charges a write that must wait for a leader; beyond its tenant's share, it fails the call.
-    func reserveForElection(_ byteCount: Int, _ call: Call) -> Bool {
-        guard call.holder != .soleTenant, !context.hasLeader(call.group), isActive(call) else {
-            return true
-        }
-        electionLeases.remove(call.id)
-        guard let lease = context.budgets.requests.lease(byteCount, for: call.holder) else {
-            fail(call, ErrorMapping.tooManyRequests)
-            return false
-        }
-        electionLeases.insert(lease, for: call.id)
-        return true
-    }
 
     /// Makes the next completion fail the call with `NOSPACE` instead of reaching its handler.
     func failAtNextCompletion(_ call: Call) { entries[call.id]?.isRaisingAlarm = true }
@@ -457,7 +443,7 @@ final class ActiveCalls {
         }
         tracer.end(entry.call, code)
         pacer.release(id)
-        if !electionLeases.isEmpty { electionLeases.remove(id) }
+        memory.release(id)
         if let job = jobs.remove(id) {
             context.cancel(job)
             gate(of: job.pool).finish(for: entry.call.holder)

@@ -135,7 +135,9 @@ final class CallDispatcher {
             tenants.setCertificateName(metadata.certificateName, of: call)
         }
         if head.method.streamsRequests {
-            handler(of: call).beginStream(call, token: call.login == .server ? nil : metadata.token)
+            let token = call.login == .server ? nil : metadata.token
+            guard calls.retain(token?.count ?? 0, for: call) else { return nil }
+            handler(of: call).beginStream(call, token: token)
             // Some clients wait for the headers before they send a request.
             calls.sendHeaders(call)
         }
@@ -381,7 +383,9 @@ final class CallDispatcher {
             calls.end(call, isInterrupted ? calls.interruption(of: call) : status)
             return false
         }
-        guard calls.admitsKeys(in: message(), of: call) else { return false }
+        guard calls.admitsKeys(in: message(), of: call),
+            calls.retain(byteCount * method.retainedCopies, for: call)
+        else { return false }
         // Their handlers admit these, by what the request contains.
         if method == .range { return true }
         if method == .txn || method == .watch { return calls.reauthorize(call) }

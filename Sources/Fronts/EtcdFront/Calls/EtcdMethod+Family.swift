@@ -69,6 +69,14 @@ extension EtcdMethod {
     /// Whether a call may stay open for as long as its client likes.
     var isLong: Bool { waitsIndefinitely || streamsRequests }
 
+    /// How often a waiting call keeps its request; a lock's name is also in its key, range and watch.
+    ///
+    /// The log counts writes, and the handlers count what streams and transactions keep.
+    var retainedCopies: Int {
+        let isWrite = self == .put || self == .deleteRange || self == .txn || family == .imports
+        return runsRecipe ? 4 : isWrite || streamsRequests ? 0 : 1
+    }
+
     /// Whether a learner serves the method; it serves a range only if that is serializable.
     var isServedByLearner: Bool { self == .range || self == .status || self == .snapshot }
 

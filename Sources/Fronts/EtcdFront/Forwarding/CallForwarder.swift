@@ -93,6 +93,8 @@ final class CallForwarder: CallHandler {
         )
         let cost = Limits.hopOverheadBytes + (metadata.authorization?.count ?? 0)
         guard retain(cost, for: call) else { return }
+        // A stream keeps its token for the next attempt, also when it has nothing to replay.
+        guard !call.method.isLong || calls.retain(cost, for: call) else { return }
         if call.method == .leaseKeepAlive {
             keepAlives.insert(RenewalTimer(), for: call.id)
             chargeReplay(-cost, to: call)

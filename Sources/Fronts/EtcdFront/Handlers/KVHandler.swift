@@ -257,7 +257,9 @@ final class KVHandler: CallHandler {
         }
         calls.context.countKey(request.leadingKey, of: call, byteCount: message.count)
         if Keyspace.isReadOnly(request) {
-            guard calls.admit(call, RequestCost(.interactive, .read)) else { return }
+            guard calls.admit(call, RequestCost(.interactive, .read)),
+                calls.retain(message.count, for: call)
+            else { return }
             if request.isSerializable { return read(call, request) }
             pendingReads.insert(.txn(request), for: call.id)
             return calls.requestRead(call, of: call.group)

@@ -188,8 +188,8 @@ final class LeaseHandler: MovableCallHandler {
         guard count < Limits.keepAlivesWaitingMax else { return false }
         let byteCount = count * MemoryLayout<Int64>.size
         guard byteCount > streams[call.id]?.memory?.amount ?? Limits.callBytes else { return true }
-        guard budgets.hasRoomForLongCall(of: call.holder) else { return false }
-        streams[call.id]?.memory = BudgetLease(2 * byteCount, of: budgets.calls, for: call.holder)
+        guard let lease = budgets.calls.lease(2 * byteCount, for: call.holder) else { return false }
+        streams[call.id]?.memory = lease
         return true
     }
 

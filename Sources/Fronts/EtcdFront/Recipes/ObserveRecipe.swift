@@ -16,7 +16,7 @@ struct ObserveRecipe {
         case done
     }
 
-    let prefix: ByteSlice
+    private let prefix: ByteSlice
     private var state = State.idle
 
     /// What was told last; not to be told twice when a watch had to begin anew.

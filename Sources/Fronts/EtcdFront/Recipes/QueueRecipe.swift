@@ -65,7 +65,7 @@ struct QueueRecipe {
         case done
     }
 
-    let name: ByteSlice
+    private let name: ByteSlice
     private let purpose: Purpose
 
     private var state: State
@@ -152,7 +152,7 @@ struct QueueRecipe {
     }
 
     /// A lock's key has no value.
-    var value: ByteSlice? {
+    private var value: ByteSlice? {
         switch purpose {
         case .lock: nil
         case .campaign(let value): value

@@ -26,15 +26,6 @@ enum Recipe {
     case proclaim(ProclaimRecipe)
     case observe(ObserveRecipe)
 
-    /// What it keeps of its request while it waits; a name is also in its key, its range and its watch.
-    var heldBytes: Int {
-        switch self {
-        case .queue(let recipe): 4 * recipe.name.count + (recipe.value?.count ?? 0)
-        case .observe(let recipe): 4 * recipe.prefix.count
-        case .proclaim: 0
-        }
-    }
-
     mutating func start() -> [RecipeEffect] {
         switch self {
         case .queue(var recipe):

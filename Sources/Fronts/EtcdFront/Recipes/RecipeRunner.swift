@@ -12,7 +12,6 @@ final class RecipeRunner {
     private struct Running {
         var recipe: Recipe
         let call: Call
-        let memory: BudgetLease
         var isWatching = false
 
         /// Its command would exceed the quota, and is rejected once the alarm has been raised.
@@ -44,21 +43,19 @@ final class RecipeRunner {
 
     var count: Int { running.count }
 
-    /// Starts a recipe, or fails the call if its tenant has its share of `Limits.recipesMax` or of the memory.
+    /// Starts a recipe, or fails the call if its tenant has its share of `Limits.recipesMax`.
     func start(_ recipe: Recipe, for call: Call, inheriting place: QueueHandoff.Inheritance? = nil)
     {
         guard calls.isActive(call) else { return }
-        let budgets = context.budgets
-        guard recipe.heldBytes <= Limits.callBytes || budgets.hasRoomForLongCall(of: call.holder),
-            budgets.recipes.reserve(for: call.holder)
-        else { return calls.fail(call, .tooManyInQueue) }
-        let memory = BudgetLease(recipe.heldBytes, of: budgets.calls, for: call.holder)
+        guard context.budgets.recipes.reserve(for: call.holder) else {
+            return calls.fail(call, .tooManyInQueue)
+        }
         var recipe = recipe
         if let place, case .queue(var queue) = recipe {
             queue.inherit(place, &claims[call.group, default: QueueClaims()])
             recipe = .queue(queue)
         }
-        let id = running.insert(Running(recipe: recipe, call: call, memory: memory))
+        let id = running.insert(Running(recipe: recipe, call: call))
         recipeOfCall.insert(id, for: call.id)
         execute(running[id]?.recipe.start() ?? [], of: id)
     }

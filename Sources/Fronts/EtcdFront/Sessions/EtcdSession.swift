@@ -44,6 +44,15 @@ public final class EtcdSession: ProtocolSession {
     /// Nil until a request arrives that is not gRPC.
     private var gateway: HTTP2Gateway?
 
+    /// Headers that have arrived in part are charged as a request is.
+    private var headerBytes = 0 {
+        didSet {
+            if headerBytes != oldValue {
+                connection.charges.addRequestBytes(headerBytes - oldValue)
+            }
+        }
+    }
+
     /// The client has shut down its sending side; the connection closes after the last response.
     private var isInputClosed = false
 
@@ -85,7 +94,7 @@ public final class EtcdSession: ProtocolSession {
     /// Ends this session without a word to the client.
     public func detach() -> Detached {
         precondition(isDetachable, "the session is in use")
-        (channel, requestMove) = (nil, nil)
+        (channel, requestMove, headerBytes) = (nil, nil, 0)
         gateway.take()?.forgetAll()
         defer { connection.close() }
         return Detached(
@@ -120,6 +129,8 @@ public final class EtcdSession: ProtocolSession {
         }
         connection.inflater.beginRead()
         http.receive(bytes, atMilliseconds: milliseconds, into: self)
+        headerBytes = channel == nil ? 0 : http.incompleteHeaderBytes
+        if headerBytes > 0, connection.charges.exceedsRequestShare { connection.evict() }
     }
 
     public func readCompleted() { flushNow() }
@@ -147,7 +158,7 @@ public final class EtcdSession: ProtocolSession {
 
     public func channelClosed() {
         guard channel != nil else { return }
-        channel = nil
+        (channel, headerBytes) = (nil, 0)
         http.goAway(.noError, "connection closed")
         gateway.take()?.forgetAll()
         connection.close()

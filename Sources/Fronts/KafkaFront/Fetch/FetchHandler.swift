@@ -104,7 +104,8 @@ final class FetchHandler: RequestHandler {
             isIncremental: session != nil && request.sessionEpoch > 0
         )
         let latest = now + UInt64(Limits.fetchWaitMillisecondsMax) * 1_000_000
-        let deadline = min(call.context.deadline ?? now, latest)
+        let deadline =
+            context.buffers.mayWait(call) ? min(call.context.deadline ?? now, latest) : now
         lastID += 1
         read(
             FetchOperation(

@@ -56,7 +56,15 @@ final class LoginHandler: RequestHandler {
         case .tokenRejected(let reason): scheduleRejection(call, session, reason: reason)
         case .chosen(.scram(let mechanism)):
             do throws(SASLError) {
-                challenge(try SCRAMOpening(decoding: request.authBytes), mechanism, call, session)
+                guard request.authBytes.count <= Limits.scramOpeningBytesMax else {
+                    throw .malformed("the client-first message is too long")
+                }
+                challenge(
+                    try SCRAMOpening(decoding: request.authBytes.compacted),
+                    mechanism,
+                    call,
+                    session
+                )
             } catch {
                 reject(.scram(mechanism), call, session, error)
             }

@@ -64,7 +64,7 @@ final class CallerSession: FlushableSession {
         didSet { context.buffers.addResponseBytes(responseBytes - oldValue, for: holder) }
     }
 
-    /// Bytes of requests that have started and have no response yet; a sole tenant is not charged.
+    /// Bytes of requests that have started and have no response yet, except those of a sole tenant's producer.
     private var pendingBytes = 0 {
         didSet { context.buffers.pending.add(pendingBytes - oldValue, for: holder) }
     }
@@ -378,8 +378,10 @@ final class CallerSession: FlushableSession {
         // Most pages of a large buffer are untouched until its bytes arrive.
         let resident = max(received, min(needed, Limits.smallRequestBytes))
         unclaimedBytes = max(0, resident - claim.reservedBytes)
-        pendingBytes = holder == .soleTenant ? 0 : replies.openBytes
-        producingBytes = replies.openProduceCount > 0 ? replies.openBytes : 0
+        let isProducing = replies.openProduceCount > 0
+        let open = replies.openBytes + replies.openCount * Limits.openRequestBytes
+        pendingBytes = isProducing && holder == .soleTenant ? 0 : open
+        producingBytes = isProducing ? replies.openBytes : 0
         responseBytes = replies.waitingBytes + reservedBytes
     }
 

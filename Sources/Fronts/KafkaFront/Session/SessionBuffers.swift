@@ -63,6 +63,13 @@ final class SessionBuffers {
         !producing.hasRoom(for: holder) && producing.load(of: holder) > 0
     }
 
+    /// Whether a fetch of this shard's connection may keep its request while it waits for records.
+    func mayWait(_ call: Call) -> Bool {
+        pending.available(to: call.scope.holder) > pending.limitBytes / 16
+            || !call.isPipelined
+                && sessions[call.client]?.replies.openBytes ?? 0 <= Limits.smallFetchBytes
+    }
+
     func addResponseBytes(_ byteCount: Int, for holder: BudgetHolder) {
         buffers.add(byteCount, for: holder)
         responses.add(byteCount, for: holder)

@@ -70,7 +70,11 @@ final class ShareRequestHandler: RequestHandler {
     private func route(_ request: ShareRequest, _ call: Call) {
         if request.epoch == ShareRequest.initialEpoch { sessionConnections.insert(call.client.id) }
         let number = FNV1a.hash(of: request.member) % UInt64(context.router.shardCount)
-        context.router.send(to: ShardID(Int(number))) { $0.shareRequests.serve(request, call) }
+        // A long poll would delay the confirmation of the acknowledgements.
+        let mayWait = !request.hasAcknowledgements && context.buffers.mayWait(call)
+        context.router.send(to: ShardID(Int(number))) {
+            $0.shareRequests.serve(request, call, mayWait: mayWait)
+        }
     }
 
     private func closeSessions(ofConnection connection: UInt64) {
@@ -80,7 +84,7 @@ final class ShareRequestHandler: RequestHandler {
         }
     }
 
-    private func serve(_ request: ShareRequest, _ call: Call) {
+    private func serve(_ request: ShareRequest, _ call: Call, mayWait: Bool) {
         let group = call.scope.storedID(request.group)
         let settings = ShareGroupSettings(of: group, on: shard)
         let caller = ShareCaller(
@@ -107,8 +111,6 @@ final class ShareRequestHandler: RequestHandler {
         }
         if request.epoch == ShareRequest.finalEpoch { releaseRecords(of: session) }
         guard let budget = request.budget else { return parts.set(true, at: 1) }
-        // A long poll would delay the confirmation of the acknowledgements.
-        let mayWait = !request.hasAcknowledgements
         fetcher.fetch(budget, in: session, for: caller, mayWait: mayWait) { [self] results in
             for (target, result) in results {
                 switch result {

@@ -38,12 +38,10 @@ final class ShareSession {
         self.connection = connection
     }
 
-    /// The slots that it needs: among several tenants, one more for every 64 partitions.
+    /// The slots that it needs: one more for every 64 partitions.
     fileprivate var weight: Int { weight(of: partitions.count) }
 
-    private func weight(of partitionCount: Int) -> Int {
-        holder == .soleTenant ? 1 : 1 + partitionCount / 64
-    }
+    private func weight(of partitionCount: Int) -> Int { 1 + partitionCount / 64 }
 
     /// The partitions in the order in which a fetch tries them, so that none starves.
     var fetchOrder: [SharePartitionKey] {

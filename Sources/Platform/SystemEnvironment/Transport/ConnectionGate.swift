@@ -35,8 +35,8 @@ public final class ConnectionGate: Sendable {
         guard openCount.add(1, ordering: .relaxed).newValue <= limit else {
             openCount.subtract(1, ordering: .relaxed)
             let reason =
-                "too many connections: the open file limit allows \(limit); "
-                + "close idle clients or raise the limit (LimitNOFILE, ulimit -Hn)"
+                "too many connections: the open file limit and --memory allow \(limit); "
+                + "close idle clients, or raise the lower limit (LimitNOFILE, or 64 KiB for each)"
             reject(Rejection(listener: listener, source: channel.remoteAddress, reason: reason))
             throw TooManyConnections()
         }

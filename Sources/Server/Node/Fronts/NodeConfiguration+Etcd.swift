@@ -7,11 +7,7 @@ internal import MartletSystemEnvironment
 extension NodeConfiguration {
     func etcdFront(_ diagnostics: DiagnosticsService) -> FrontFactory {
         var settings = frontSettings
-        // The etcd and Kafka ports draw on the same descriptors.
-        settings.tenantConnectionsMax = min(
-            settings.tenantConnectionsMax,
-            Descriptors.budget.clientConnections / 2
-        )
+        settings.tenantConnectionsMax = min(settings.tenantConnectionsMax, portConnections)
         settings.requestBudgetBytes = memory.etcdRequestBytes
         settings.responseBudgetBytes = memory.bufferBytes
         settings.pools = pools

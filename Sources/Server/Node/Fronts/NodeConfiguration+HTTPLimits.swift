@@ -16,14 +16,10 @@ extension NodeConfiguration {
     }
 
     var httpLimits: HTTPLimits {
-        let descriptors = Descriptors.budget
         var limits = HTTPLimits()
-        limits.connections = min(
-            descriptors.clientConnections / 2,
-            memory.limit.bytes / HTTPLimits.smallResponseBytes
-        )
+        limits.connections = portConnections
         // The rest of the reserve accepts new connections while the displaced ones close.
-        limits.reserveConnections = descriptors.httpConnections * 3 / 4
+        limits.reserveConnections = Descriptors.budget.httpConnections * 3 / 4
         return limits
     }
 }

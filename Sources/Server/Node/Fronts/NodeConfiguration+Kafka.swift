@@ -29,11 +29,7 @@ extension NodeConfiguration {
                 requiresPassword: kafka.allSatisfy(\.requiresPassword)
             )
         }
-        // The etcd and Kafka ports draw on the same descriptors.
-        settings.tenantConnectionsMax = min(
-            settings.tenantConnectionsMax,
-            Descriptors.budget.clientConnections / 2
-        )
+        settings.tenantConnectionsMax = min(settings.tenantConnectionsMax, portConnections)
         settings.groups.stateBytesMax = memory.coordinatorBytes / Controller.coordinatorsMax
         settings.bufferBytesMax = memory.bufferBytes
         settings.responseBytesMax = memory.bufferBytes / 2

@@ -4,7 +4,7 @@ public import MartletModel
 /// The client connections that one shard has rejected or closed because of a limit.
 public struct RejectedConnections {
     public enum Limit: String, Sendable, CaseIterable {
-        /// What the node's open file limit leaves for clients.
+        /// What the node's open file limit and memory leave for clients.
         case files
 
         /// The most connections of one protocol.

@@ -157,10 +157,11 @@ struct ShardConditions {
 
     private func rejection(_ cause: RejectedConnections.Cause) -> Condition {
         let tenant = cause.tenant.flatMap { image.tenancy[$0]?.name }
-        let raiseFiles = "raise the node's open file limit (LimitNOFILE, ulimit -Hn)"
+        let raiseFiles =
+            "raise the node's open file limit (LimitNOFILE, ulimit -Hn), or its --memory if that allows fewer"
         let (limit, remedy): (String, String) =
             switch cause.limit {
-            case .files: ("the open file limit", raiseFiles)
+            case .files: ("the open file limit or the memory", raiseFiles)
             case .port: ("a port's limit", "spread them over more nodes")
             case .address:
                 ("max.connections or max.connections.per.ip", "raise these cluster settings")

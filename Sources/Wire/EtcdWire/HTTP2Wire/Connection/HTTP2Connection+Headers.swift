@@ -10,6 +10,7 @@ extension HTTP2Connection {
         } catch {
             throw HTTP2Failure(.compressionError, "HPACK: \(error)")
         }
+        defer { decoder.releaseLargeBlock() }
         if let slot = streams.slot(of: stream) {
             if role == .client, !streams[slot].areHeadersReceived {
                 try startResponse(stream, slot, endStream, into: sink)

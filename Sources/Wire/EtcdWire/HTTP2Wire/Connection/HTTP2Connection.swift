@@ -143,6 +143,9 @@ extension HTTP2Connection {
     /// Waiting bytes of all streams together.
     public var queuedBytes: Int { streams.queuedBytes }
 
+    /// The bytes of a header block whose end has not arrived.
+    public var incompleteHeaderBytes: Int { reader.openBlockBytes }
+
     /// Requests answered or responses received to their end.
     public var streamsCompleted: Int { streams.streamsCompleted }
 

@@ -26,6 +26,8 @@ final class FrameReader {
 
     init(expectsPreface: Bool) { phase = expectsPreface ? .awaitingPreface : .awaitingSettings }
 
+    var openBlockBytes: Int { openBlock?.bytes.count ?? 0 }
+
     /// Discards buffered input and ignores all further input.
     func close() {
         phase = .closed

@@ -4,7 +4,7 @@ internal import MartletModel
 ///
 /// The arena holds the static table, the dynamic table and the literals of the current block. It
 /// only grows while a block is decoded, so an entry that is evicted in the middle stays readable
-/// for the block's event; it is compacted before a block when much of it is dead. An indexed header
+/// for the block's event; it is compacted between blocks when much of it is dead. An indexed header
 /// therefore costs a look-up, whatever its length: an HPACK bomb expands to nothing.
 ///
 /// A client that calls one method again and again sends the same block each time. If it changes
@@ -72,6 +72,13 @@ final class HPACKDecoder {
         if let lastRequest { return lastRequest }
         lastRequest = MessageHead.request(self)
         return lastRequest
+    }
+
+    /// Forgets the current block if it is large, so that an idle connection does not keep its memory.
+    func releaseLargeBlock() {
+        guard listBytes > 2 * HTTP2Limits.headerTableBytesMax else { return }
+        (fields, lastBlock, lastRequest) = ([], [], nil)
+        compactIfDead()
     }
 
     private func isLast(_ block: UnsafeRawBufferPointer) -> Bool {
