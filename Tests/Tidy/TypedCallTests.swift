@@ -73,9 +73,7 @@ struct TypedCallTests {
         "ServiceError.swift": "S3 has one code for all causes of a denial",
         "KubernetesError.swift": "Kubernetes has no code for these",
         "Execution.swift": "SQLite has one code for all errors in a statement",
-        "Connection+Admin.swift": "the admin API has one code for all denials; it selects advice",
         "KafkaOptions.swift": "a suggestion takes the misspelled name from the text",
-        "TopicReconciler.swift": "Kafka names the setting that it rejects only in the text",
     ]
 
     /// The files that connect to another process, and why.

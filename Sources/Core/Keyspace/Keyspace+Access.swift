@@ -90,7 +90,7 @@ extension Keyspace {
         within prefixes: [ByteSlice]
     ) throws(KeyspaceError) {
         let permit = Permit(readable: [], writable: prefixes)
-        for lease in command.leases { try authorize(lease, with: permit, isWrite: true) }
+        for lease in command.namedLeases { try authorize(lease, with: permit, isWrite: true) }
     }
 
     /// The server proposes some commands itself.

@@ -52,17 +52,17 @@ public enum KeyspaceCommand: Sendable {
 
 extension KeyspaceCommand {
     /// The leases that a client's command may renew, revoke or attach a key to.
-    public var leases: Set<LeaseID> {
+    public var namedLeases: [LeaseID] {
         switch self {
         case .put(let request): request.lease == 0 ? [] : [LeaseID(request.lease)]
         case .leaseRevoke(let request): [LeaseID(request.id)]
         case .leaseKeepAlive(let request): [LeaseID(request.id)]
         case .txn(let request), .mirrorTxn(let request):
-            (request.success + request.failure).reduce(into: []) { leases, operation in
+            (request.success + request.failure).flatMap { operation -> [LeaseID] in
                 switch operation.request {
-                case .requestPut(let put): leases.formUnion(KeyspaceCommand.put(put).leases)
-                case .requestTxn(let txn): leases.formUnion(KeyspaceCommand.txn(txn).leases)
-                case .requestRange, .requestDeleteRange, nil: break
+                case .requestPut(let put): KeyspaceCommand.put(put).namedLeases
+                case .requestTxn(let txn): KeyspaceCommand.txn(txn).namedLeases
+                case .requestRange, .requestDeleteRange, nil: []
                 }
             }
         case .deleteRange, .compact, .leaseGrant, .expireLeases, .expireHistory, .advanceTime,

@@ -247,6 +247,15 @@ extension Shard {
         return engine.proposals.prepare(kind, body: body, in: replica, by: login)
     }
 
+    public func prepare(
+        _ kind: CommandKind,
+        slice: ByteSlice,
+        to group: GroupID,
+        by login: Login
+    ) -> ByteSlice {
+        slice.withUnsafeBytes { prepare(kind, body: $0, to: group, by: login) }
+    }
+
     /// Proposes a payload from `prepare`.
     ///
     /// Only a partition's leader can answer before the command is synced; elsewhere `durability` is ignored.
@@ -269,7 +278,7 @@ extension Shard {
         for waiter: Waiter,
         once durability: Durability = .synced
     ) {
-        let payload = body.withUnsafeBytes { prepare(kind, body: $0, to: group, by: login) }
+        let payload = prepare(kind, slice: body, to: group, by: login)
         propose(payload, to: group, for: waiter, once: durability)
     }
 

@@ -94,12 +94,11 @@ extension ActiveCalls {
     /// Adds the caller's prefixes to a command that names a lease, whose keys may change until it is applied.
     func addingScope(of call: Call, to payload: ByteSlice) -> ByteSlice {
         guard let prefixes = scope(of: call)?.writable,
-            KeyspaceCommand(payload: payload)?.leases.isEmpty == false,
-            let header = try? CommandHeader(decoding: payload)
+            KeyspaceCommand(payload: payload)?.namedLeases.isEmpty == false,
+            var header = try? CommandHeader(decoding: payload)
         else { return payload }
-        return CommandHeader.body(of: payload).withUnsafeBytes {
-            header.payload($0, within: prefixes)
-        }
+        header.prefixes = prefixes
+        return header.payload(CommandHeader.body(of: payload))
     }
 
     private func scope(of call: Call) -> KeyScope? {

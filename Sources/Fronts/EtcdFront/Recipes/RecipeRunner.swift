@@ -249,12 +249,11 @@ final class RecipeRunner {
         {
         case .fits:
             let isGuarded = calls.machine(call)?.isGuarded == true
-            let namesLease = (try? KeyspaceCommand(kind, decoding: body))?.leases.isEmpty == false
+            let namesLease =
+                (try? KeyspaceCommand(kind, decoding: body))?.namedLeases.isEmpty == false
             // The server undoes a recipe whatever has become of the login, but attaches no key for it.
             let login: Login = namesLease ? call.login : isGuarded ? .server : .none
-            let payload = body.withUnsafeBytes {
-                context.shard.prepare(kind, body: $0, to: call.group, by: login)
-            }
+            let payload = context.shard.prepare(kind, slice: body, to: call.group, by: login)
             context.shard.propose(
                 calls.addingScope(of: call, to: payload),
                 to: call.group,

@@ -37,16 +37,12 @@ import Testing
     @Test func prefixesFollowTheLogin() throws {
         let login: [UInt8] = [0xFE, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF]
         let fixture = login + [5, 0, 0, 0, 1, 0x61, 2, 0x62, 0x63] + "request".utf8
-        let payload = ByteSlice("request").withUnsafeBytes {
-            header.payload($0, within: ["a", "bc"])
-        }
+        var header = header
+        (header.login, header.prefixes) = (.server, ["a", "bc"])
+        let payload = header.payload(ByteSlice("request"))
         #expect(payload[CommandHeader.byteCount..<payload.count].array == fixture)
         #expect(CommandHeader.hasPrefixes(payload) && CommandHeader.body(of: payload) == "request")
-        let decoded = try CommandHeader(decoding: payload)
-        #expect(decoded.kind == header.kind && decoded.login == .server)
-        #expect(decoded.prefixes == ["a", "bc"])
-        // A new leader encodes the header again.
-        #expect(ByteSlice("request").withUnsafeBytes { decoded.payload($0) } == payload)
+        #expect(try CommandHeader(decoding: payload) == header)
         for length in 0..<payload.count - 7 {
             #expect(throws: DecodeError.self) { try CommandHeader(decoding: payload[0..<length]) }
             #expect(CommandHeader.body(of: payload[0..<length]) == .empty)

@@ -22,7 +22,7 @@ public struct CommandHeader: Sendable, Equatable {
     public var login: Login
 
     /// The key prefixes of a caller that the server acts for, if it may write no other keys.
-    public private(set) var prefixes: [ByteSlice]?
+    public var prefixes: [ByteSlice]?
 
     /// Without a login.
     public static let byteCount = 25
@@ -48,7 +48,7 @@ public struct CommandHeader: Sendable, Equatable {
 
     /// The payload of an entry: this header, then the request.
     public func payload(_ body: UnsafeRawBufferPointer) -> ByteSlice {
-        if let prefixes { return payload(body, within: prefixes) }
+        precondition(prefixes == nil, "only a slice's payload can have prefixes")
         let byteCount = byteCount
         return ByteSlice(
             [UInt8](unsafeUninitializedCapacity: byteCount + body.count) { buffer, count in
@@ -68,17 +68,19 @@ public struct CommandHeader: Sendable, Equatable {
         )
     }
 
-    /// The same for a caller that may write only the keys with these prefixes.
-    public func payload(_ body: UnsafeRawBufferPointer, within prefixes: [ByteSlice]) -> ByteSlice {
-        var list = ByteWriter(capacity: 64)
-        for prefix in prefixes { list.lengthPrefixed(prefix) }
-        var rest = ByteWriter(capacity: 4 + list.count + body.count)
-        rest.integer(UInt32(list.count))
-        rest.slice(list.slice)
-        rest.raw(body)
-        var header = self
-        (header.login, header.prefixes) = (Self.prefixesSign, nil)
-        return rest.slice.withUnsafeBytes { header.payload($0) }
+    /// The same for a header that may have prefixes.
+    public func payload(_ body: ByteSlice) -> ByteSlice {
+        var (header, rest) = (self, body)
+        if let prefixes = header.prefixes.take() {
+            var list = ByteWriter(capacity: 64)
+            for prefix in prefixes { list.lengthPrefixed(prefix) }
+            var writer = ByteWriter(capacity: 4 + list.count + body.count)
+            writer.integer(UInt32(list.count))
+            writer.slice(list.slice)
+            writer.slice(body)
+            (header.login, rest) = (Self.prefixesSign, writer.slice)
+        }
+        return rest.withUnsafeBytes { header.payload($0) }
     }
 
     public init(decoding payload: ByteSlice) throws(DecodeError) {
@@ -116,13 +118,11 @@ public struct CommandHeader: Sendable, Equatable {
     }
 
     private static func prefixesSize(of payload: ByteSlice) -> Int? {
-        guard payload.count >= byteCount + 12, hasLogin(payload[0]) else { return nil }
-        return payload.withUnsafeBytes { bytes in
-            let login = bytes.loadUnaligned(fromByteOffset: byteCount, as: UInt64.self)
-            guard UInt64(littleEndian: login) == prefixesSign.number else { return nil }
-            let size = bytes.loadUnaligned(fromByteOffset: byteCount + 8, as: UInt32.self)
-            return 4 + Int(UInt32(littleEndian: size))
-        }
+        guard payload.count > byteCount, hasLogin(payload[0]) else { return nil }
+        var reader = ByteReader(payload[byteCount..<payload.count])
+        guard (try? reader.integer()) == prefixesSign.number else { return nil }
+        let size: UInt32? = try? reader.integer()
+        return 4 + Int(size ?? 0)
     }
 
     /// The request behind the header; shares the payload's storage.

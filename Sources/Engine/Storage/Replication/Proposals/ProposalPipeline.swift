@@ -251,7 +251,7 @@ public final class ProposalPipeline {
         guard var header = try? CommandHeader(decoding: payload) else { return nil }
         header.time = replica.timestamp(at: context.now)
         header.sequence = sequence ?? header.sequence
-        return CommandHeader.body(of: payload).withUnsafeBytes { header.payload($0) }
+        return header.payload(CommandHeader.body(of: payload))
     }
 }
 
