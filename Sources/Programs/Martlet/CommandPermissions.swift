@@ -156,7 +156,9 @@ struct CommandPermissions {
             && (line.arguments + line.options.values.joined()).contains { $0.hasSuffix("*") }
             && needs.contains { $0.resources.contains { $0.name == "*" } }
         guard !needs.isEmpty, !isImpossible, !isTooWide else { return nil }
-        let subjects: String = needs.map(\.subject).joined(separator: ", and ")
+        let lease: [String] =
+            line.options["--lease"] == nil ? [] : ["write on all keys of the lease"]
+        let subjects: String = (needs.map(\.subject) + lease).joined(separator: ", and ")
         let grants: String = needs.map { $0.command(for: denial) }.joined(separator: " && ")
         return CLIError(
             failure: error.failure,

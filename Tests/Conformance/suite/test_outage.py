@@ -2,11 +2,13 @@
 
 import json
 import re
+import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import MARTLET, PASSWORD, USER, Process, run, wait_until
+from harness import MARTLET, PASSWORD, USER, Process, consume, create_topic, run, wait_until
 from harness.admin import add_http_listeners
 from harness.diagnosis import parse_checks, read_bundle, wait_for_check
 from harness.mistakes import Mistakes, has_quorum
@@ -87,7 +89,7 @@ def test_no_command_reports_a_lost_quorum_as_a_rejection(mistakes, tmp_path):
 
     endless = ("bench", "join", "top", "kv watch", "flag watch", "service watch", "service run")
     names = [name for name in COMMANDS if {"--context", "--timeout"} <= set(options(name))]
-    names = [name for name in names if not name.startswith(endless)]
+    names = [name for name in names if name not in endless and name.split()[0] not in endless]
     with ThreadPoolExecutor(32) as pool:
         results = dict(zip(names, pool.map(attempt, names), strict=True))
     outage = re.compile("no leader|LEADER_NOT_AVAILABLE|NOT_CONTROLLER|COORDINATOR|gRPC status 14")
@@ -95,6 +97,26 @@ def test_no_command_reports_a_lost_quorum_as_a_rejection(mistakes, tmp_path):
     assert {name: text for name, text in rejected.items() if outage.search(text)} == {}
     for name in "kv get", "kv put", "topic create", "tenant list", "flag list", "schema list":
         assert results[name].returncode == UNAVAILABLE, results[name].stderr
+
+
+@pytest.mark.long
+def test_a_record_that_may_be_stored_is_not_reported_as_unsent(make_cluster, tmp_path):
+    cluster = make_cluster(3)
+    create_topic(cluster, "t")
+    command = [MARTLET, "produce", "t", "--endpoints", ",".join(node.kafka for node in cluster.nodes)]
+    with Process(command, tmp_path / "log", stdin=subprocess.PIPE) as producer:
+        producer.stdin.write(b"first\n")
+        producer.stdin.flush()
+        wait_until(lambda: consume(cluster, "t"), "the first record")
+        for node in cluster.nodes:
+            node.process.freeze()
+        producer.stdin.write(b"second\n")
+        producer.stdin.close()
+        # Gives the record time to reach the leader's socket.
+        time.sleep(1)
+        for node in cluster.nodes:
+            node.kill()
+        assert producer.wait(90) == 124, producer.log
 
 
 @pytest.mark.long

@@ -39,7 +39,9 @@ public struct Caller: Sendable {
         guard let tenant = await node.metadata()?.tenancy[name: name] else {
             throw APIError(.notFound, "there is no tenant '\(name)'")
         }
-        guard !tenant.isSuspended else { throw APIError(.conflict, "tenant \(name) is suspended") }
+        guard !tenant.isSuspended else {
+            throw APIError(.conflict, "tenant \(name) is suspended: resume it first")
+        }
         return client.delegate(in: tenant.id)
     }
 

@@ -83,7 +83,14 @@ package struct TopicWriter: Sendable {
     }
 
     private func checkFailure() throws {
-        if let error = results.failure.withLock({ $0 }) { throw error.kafkaCause }
+        guard let error = results.failure.withLock({ $0 }) else { return }
+        switch error.kafkaError {
+        // The last attempt's failure must not hide that an earlier one may have been stored.
+        case .connectionFailed, .unreachable, .refused, .loginRequired:
+            guard error.isOutcomeUnknown else { throw error.kafkaCause }
+            throw KafkaClientError.refused(.networkException, error.description)
+        default: throw error.kafkaCause
+        }
     }
 }
 
