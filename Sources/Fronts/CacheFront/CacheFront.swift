@@ -130,6 +130,11 @@ public final class CacheFront: ProtocolFront {
             nextShedding = now + Limits.sheddingNanoseconds
             for session in sessions.valuesByKey { session.shedMemory(at: node.now().instant) }
         }
+        if ConnectionSlot.mustEvict(from: node.tenantConnections) {
+            for case let session as CacheSession in sessions.valuesByKey {
+                session.evictIfAnonymous(at: node.now().instant)
+            }
+        }
         guard !sessions.isEmpty || node.settings.holdsPartitions else { return }
         if reviewedVersion != context.shard.metadataVersion {
             reviewedVersion = context.shard.metadataVersion

@@ -36,6 +36,9 @@ public final class CacheNode: Sendable {
         public var bufferBytes = 256 << 20
         public var bufferPool: MemoryPool?
 
+        /// The connections that tenants divide.
+        public var tenantConnectionsMax = Int(Int32.max)
+
         /// The memory of the whole node, of which scripts get a share.
         public var nodeBytes = Int.max
         public var scriptPool: MemoryPool?
@@ -78,6 +81,7 @@ public final class CacheNode: Sendable {
     let now: @Sendable () -> Moment
     let state: StripedLock
     let buffers: SharedBudget
+    let tenantConnections: SharedBudget
     let audience = Audience()
 
     /// When a client of any shard last waited for `buffers`, or was closed for lack of them.
@@ -131,6 +135,7 @@ public final class CacheNode: Sendable {
             beside: scripts
         )
         buffers = SharedBudget(limit: settings.bufferBytes, in: settings.bufferPool)
+        tenantConnections = SharedBudget(limit: settings.tenantConnectionsMax)
         let policy = EvictionPolicy(settings.eviction, seed: seed)
         let store = Store(
             limitBytes: settings.memoryBytes,

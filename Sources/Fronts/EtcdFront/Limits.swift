@@ -225,6 +225,7 @@ extension Limits {
     /// The memory that an open call, a watch and a waiting watch response without events are counted for.
     static let callBytes = 2_048
     static let watchBytes = 512
+    static let decodedOperationBytes = 160
     static let heldNoticeBytes = 256
 
     /// Calls that a connection may have open even if its holder's share is used up.

@@ -41,6 +41,9 @@ public enum Limits {
     /// The upper bound of a fetch's `max_wait_ms`.
     public static let fetchWaitMillisecondsMax: Int32 = 300_000
 
+    /// The same while requests fill the memory; without any wait, consumers would spin.
+    static let shortFetchWaitMilliseconds: Int32 = 100
+
     /// How often a fetch that waits for a linearizable read checks that the partition still has a leader.
     static let confirmationCheckNanoseconds: UInt64 = 100_000_000
 

@@ -40,8 +40,10 @@ extension NodeConfiguration {
 
     fileprivate var connectionsInMemory: Int { memory.limit.bytes / Self.connectionBytes }
 
-    /// What the tenants of one port may open, because all ports draw on the same descriptors and memory.
-    var portConnections: Int { min(Descriptors.budget.clientConnections, connectionsInMemory) / 2 }
+    /// What the tenants of one port may open; all ports draw on the same descriptors and memory.
+    var portConnections: Int {
+        min(Descriptors.budget.clientConnections / 2, connectionsInMemory / 3)
+    }
 }
 
 extension ConnectionGate {

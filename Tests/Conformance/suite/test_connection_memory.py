@@ -1,23 +1,36 @@
-"""Whatever many etcd or Kafka connections each make a node keep, it stays within --memory."""
+"""Whatever many connections each make a node keep, it stays within --memory."""
 
+import os
 import select
 import socket
 import struct
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 
 import grpc
 import pytest
+import redis
 
-from exhaust_ports import SHARE_SESSION_LIMIT_REACHED, PausedClient, open_share_session, string
+from exhaust_ports import (
+    SHARE_SESSION_LIMIT_REACHED,
+    PausedClient,
+    commit_offset,
+    open_share_session,
+    settled,
+    string,
+)
 from harness import create_topic, rpc, wait_until
+from harness.cache import RawConnection, client, with_cache
 from harness.durable import api_of, start_open
+from harness.raw_produce import produce_once
+from test_cache_memory import encode
 from test_key_memory import MIB
-from test_memory_pools import MARGIN, REFUSALS, peak_mib
+from test_memory_pools import MARGIN, REFUSALS, peak_mib, pool_mib
 
 pytestmark = pytest.mark.long
 LOCK = "/v3lockpb.Lock/Lock"
-FETCH, SASL_HANDSHAKE, SASL_AUTHENTICATE = 1, 17, 36
+FETCH, JOIN_GROUP, SASL_HANDSHAKE, SASL_AUTHENTICATE = 1, 11, 17, 36
 HEADERS, CONTINUATION, END_HEADERS = 1, 9, 4
 
 # A field that no request has, with half a MiB.
@@ -30,26 +43,33 @@ def etcd(node, stack):
 
 def send_headers(node, stack, last_flags):
     """One field of 60 kB, framed here because `h2` takes long to compress it."""
-    client, block = etcd(node, stack), b"\x00\x01x\x7f\xe1\xd3\x03" + b"v" * 60_000
+    caller, block = etcd(node, stack), b"\x00\x01x\x7f\xe1\xd3\x03" + b"v" * 60_000
     frames = [(HEADERS, 0), (CONTINUATION, 0), (CONTINUATION, 0), (CONTINUATION, last_flags)]
     for number, (kind, flags) in enumerate(frames):
         part = block[number * 16_000 :][:16_000]
-        client.socket.sendall(len(part).to_bytes(3, "big") + struct.pack(">bbi", kind, flags, 1) + part)
+        caller.socket.sendall(len(part).to_bytes(3, "big") + struct.pack(">bbi", kind, flags, 1) + part)
+
+
+def long_http1_head(node, stack):
+    idle = stack.enter_context(socket.create_connection((node.cluster.host, node.ports["etcd"]), 60))
+    idle.sendall(b"POST /v3/kv/range HTTP/1.1\r\nHost: h\r\nLong: " + b"v" * 60_000)
 
 
 def waiting_lock(node, stack):
-    client = etcd(node, stack)
-    client.call(LOCK, rpc.PutRequest(key=b"name").SerializeToString() + PADDING, end=True)
-    client.sync()
+    caller = etcd(node, stack)
+    caller.call(LOCK, rpc.PutRequest(key=b"name").SerializeToString() + PADDING, end=True)
+    caller.sync()
 
 
-def send_fetches(node, count, padding):
+def send_fetches(node, count, padding=0, repetitions=1):
     """They wait for the first record of the topic."""
     body = struct.pack(">hhih", FETCH, 4, 1, 0) + struct.pack(">iiiibi", -1, 300_000, 1, 1, 0, 1)
-    body += string("t") + struct.pack(">iiqi", 1, 0, 0, 1) + bytes(padding)
+    body += string("t") + struct.pack(">i", repetitions) + struct.pack(">iqi", 0, 0, 1) * repetitions
+    body += bytes(padding)
     connection = node.cluster.raw_kafka(node)
     connection.socket.settimeout(0.1)
     connection.socket.sendall((struct.pack(">i", len(body)) + body) * count)
+    return connection
 
 
 def scram_challenge(node, _):
@@ -62,6 +82,7 @@ def scram_challenge(node, _):
 KEPT = {
     "headers": (1_900, lambda node, stack: send_headers(node, stack, END_HEADERS)),
     "incomplete headers": (1_900, lambda node, stack: send_headers(node, stack, 0)),
+    "rejected HTTP/1 heads": (1_900, long_http1_head),
     "waiting locks": (400, waiting_lock),
     "waiting fetches": (400, lambda node, _: send_fetches(node, 1, MIB // 2)),
     "pipelined fetches": (400, lambda node, _: send_fetches(node, 250, 2_000)),
@@ -69,8 +90,18 @@ KEPT = {
 }
 
 
-def start(make_cluster):
-    return start_open(make_cluster(1, start=False), "--memory", "128MiB")
+def start(make_cluster, size=1):
+    return start_open(make_cluster(size, start=False), "--memory", "128MiB")
+
+
+def start_secured(make_cluster):
+    return with_cache(make_cluster(1, secured=True, start=False, flags=["--memory", "128MiB"]))
+
+
+def connect_with_certificate(site, login):
+    account = site.certificate(login)
+    port, tls = account.port("resp"), account.ssl_context()
+    return lambda: RawConnection(site.cluster.host, port, tls)
 
 
 @pytest.mark.parametrize("name", KEPT)
@@ -85,6 +116,94 @@ def test_connections_keep_little(make_cluster, name):
         time.sleep(2)
         cluster.etcd().put(b"key", b"value")
         assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
+
+
+@pytest.mark.parametrize("count, size", [(300, MIB), (1_900, 60_000)])
+def test_tls_keeps_no_large_buffers(make_cluster, count, size):
+    site, value = start_secured(make_cluster), os.urandom(size)
+    connect = connect_with_certificate(site, site.admin.login)
+    with ExitStack() as stack, ThreadPoolExecutor(8) as pool:
+        echoes = pool.map(
+            lambda _: stack.enter_context(connect()).call("ECHO", value) == ("$", value), range(count)
+        )
+        assert all(echoes)
+        assert peak_mib(site.cluster.nodes[0]) <= 128 * MARGIN
+
+
+def test_a_tenant_gets_its_share_of_redis_connections(make_cluster):
+    site = start_secured(make_cluster)
+    hog, other = site.create_tenant("hog"), site.create_tenant("other")
+    connect = connect_with_certificate(site, hog.login)
+    with ExitStack() as stack:
+        replies = (stack.enter_context(connect()).call("PING") for _ in range(400))
+        assert b"max number of clients" in next((text for kind, text in replies if kind == "-"), b"")
+        assert client(other).ping()
+        assert "hog" in site.admin.cli("tenant", "list").stdout
+    wait_until(lambda: client(hog).ping(), "room", ignore=redis.RedisError)
+
+
+def test_transactions_without_a_quorum_keep_little(make_cluster):
+    cluster = start(make_cluster, 3)
+    survivor, *others = cluster.nodes
+    reads = [rpc.RequestOp(request_range=rpc.RangeRequest(key=b"k"))] * 110
+    request = rpc.TxnRequest(compare=[rpc.Compare(key=b"k")], success=reads, failure=reads)
+    with ExitStack() as stack:
+        callers = [etcd(survivor, stack) for _ in range(1_900)]
+        for _ in range(4):
+            callers[0].call("/etcdserverpb.KV/Txn", request.SerializeToString(), end=True)
+        data = callers[0].http.data_to_send()
+        for node in others:
+            node.kill()
+        for caller in callers:
+            caller.socket.sendall(data)
+        time.sleep(3)
+        assert peak_mib(survivor) <= 128 * MARGIN
+
+
+def test_subscriptions_fit_the_smallest_node(make_cluster):
+    cluster = make_cluster(3, start=False)
+    for node, memory in zip(cluster.nodes, ["128MiB", "4GiB", "4GiB"], strict=True):
+        node.flags += ["--memory", memory]
+    small, large, _ = start_open(cluster).nodes
+    with ExitStack() as stack:
+        kinds = set()
+        for number in range(200):
+            connection = stack.enter_context(RawConnection(cluster.host, large.ports["resp"]))
+            connection.socket.sendall(encode(b"PSUBSCRIBE", *[b"p%d-%d*" % (number, n) for n in range(350)]))
+            kinds.add(connection.read()[0])
+        assert kinds == {"*", "-"} and peak_mib(small) <= 128 * MARGIN
+
+
+def test_waiting_requests_do_not_hold_up_a_producer(make_cluster):
+    cluster = start(make_cluster)
+    create_topic(cluster, "t")
+    broker = cluster.raw_kafka()
+    assert settled(commit_offset, broker, 0) == 0
+    # Each group's second rebalance waits for its first member, which does not join again.
+    for number in range(16 + 500):
+        body = struct.pack(">hhih", JOIN_GROUP, 1, 1, 0) + string(f"group-{number % 16}")
+        body += struct.pack(">ii", 300_000, 300_000) + string("") + string("consumer") + struct.pack(">i", 1)
+        body += string("range") + struct.pack(">i", 50_000) + bytes(50_000)
+        member = cluster.raw_kafka()
+        member.socket.sendall(struct.pack(">i", len(body)) + body)
+        if number < 16:
+            member.read_frame()
+    wait_until(lambda: pool_mib(cluster.nodes[0], "requests") > 16, "the joins")
+    assert produce_once(broker, "t", bytes(200_000)) == 0
+
+
+def test_a_fetch_that_repeats_its_partition_ends_cheaply(make_cluster):
+    cluster = start(make_cluster)
+    create_topic(cluster, "t")
+    node = cluster.nodes[0]
+    connections = [send_fetches(node, 1, repetitions=3_900) for _ in range(100)]
+    time.sleep(2)
+    before = node.metric("process_cpu_seconds_total")
+    for connection in connections:
+        connection.socket.close()
+    time.sleep(1)
+    cluster.etcd().put(b"key", b"value")
+    assert node.metric("process_cpu_seconds_total") - before < 2
 
 
 def test_share_sessions_count_their_partitions(make_cluster):

@@ -120,7 +120,8 @@ final class PeerLinks {
         var batch = received
         let replyBytes = batch.allowance.map { $0.isStrict ? $0.bytes : 0 } ?? 0
         let wanted = Limits.transitCopies * (byteCount + replyBytes)
-        if claim.isExhausted { batch.allowance?.isStrict = true }
+        // The sender's buffers may have filled since, with the replies to its other batches.
+        batch.allowance?.isStrict = true
         let respond = { (result: BatchResult) in
             var writer = ByteWriter(capacity: 64)
             writer.varint(number)

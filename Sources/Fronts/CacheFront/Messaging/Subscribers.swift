@@ -4,6 +4,7 @@ internal import MartletFormats
 internal import MartletGroups
 internal import MartletModel
 internal import MartletNodeRuntime
+internal import MartletOperations
 
 /// The subscribers among one shard's connections.
 ///
@@ -189,8 +190,9 @@ final class Subscriber {
         }
         // Half is left for requests and messages, because no node can shed another's subscriptions.
         let (buffers, holder) = (front.node.buffers, access.holder)
+        let smallest = front.context.shard.metadata?.smallestMemoryBytes ?? .max
         let room = holder.available(
-            limit: buffers.limit / 2,
+            limit: min(buffers.limit / 2, smallest / 8),
             used: buffers.used,
             held: buffers.held(by: holder)
         )

@@ -61,6 +61,9 @@ public final class CacheSession: ProtocolSession, CommandSource {
     private var isRunning = false
     private var needsFlush = false
 
+    /// The connection's place among those of the port, and the holder that it was assigned for.
+    private var share: (slot: ConnectionSlot, holder: BudgetHolder)?
+
     /// The bytes that the socket has been given since it was last writable.
     private var unsentBytes = 0
 
@@ -116,7 +119,29 @@ public final class CacheSession: ProtocolSession, CommandSource {
         access.tracked = channel.peer?.tracked
         let isPrivate = listener.isEncrypted || channel.peer?.isLoopback == true
         interpreter = Interpreter(front, number: number, access: access, isPrivate: isPrivate)
+        let tenancy = front.context.shard.metadata?.tenancy
+        let holder = tenancy?.holder(for: .anonymous) ?? .soleTenant
+        let budget = front.node.tenantConnections
+        share = (ConnectionSlot(in: budget, for: holder, at: front.node.now().instant), holder)
         if front.isShuttingDown { close() }
+    }
+
+    /// Closes the connection if it has not logged in, and must make room for others.
+    func evictIfAnonymous(at now: Instant) {
+        guard share?.slot.isEvicted(at: now) == true else { return }
+        front.context.quotas.noteRejectedConnection(.share)
+        close()
+    }
+
+    /// Moves the connection to its user's tenant; false if that has its share of the port.
+    private func claimShare(for access: SessionAccess) -> Bool {
+        guard share?.holder != access.holder else { return true }
+        share?.holder = access.holder
+        if share?.slot.assign(to: access.isClusterAdmin ? .admin : access.holder) != false {
+            return true
+        }
+        front.context.quotas.noteRejectedConnection(.share, of: access.holder)
+        return false
     }
 
     public func receive(_ bytes: UnsafeRawBufferPointer) {
@@ -146,7 +171,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
         interpreter?.client.subscriber.unsubscribeAll()
         interpreter?.input = .closed
         interpreter?.releaseMemory()
-        (channel, interpreter) = (nil, nil)
+        (channel, interpreter, share) = (nil, nil, nil)
         front.unregister(number)
     }
 
@@ -241,6 +266,10 @@ public final class CacheSession: ProtocolSession, CommandSource {
             return .quits
         }
         defer { interpreter.endBurst() }
+        if interpreter.isIdle, !claimShare(for: interpreter.access) {
+            interpreter.output.error("ERR max number of clients reached for the tenant")
+            return .quits
+        }
         let deadline = interpreter.now.instant + Limits.burstNanoseconds
         let claim = interpreter.client.claim
         for count in 1...Limits.commandsPerBurst {

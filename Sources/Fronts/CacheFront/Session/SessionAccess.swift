@@ -110,6 +110,8 @@ final class SessionAccess {
         return login.error == nil
     }
 
+    var isClusterAdmin: Bool { permissions?.isClusterAdmin == true }
+
     /// Redis's error of protected mode, if only the client's host is why it needs a login.
     var protection: CommandError? {
         guard tracked?.policy.isProtected == true,

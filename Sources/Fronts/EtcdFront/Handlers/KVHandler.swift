@@ -257,8 +257,10 @@ final class KVHandler: CallHandler {
         }
         calls.context.countKey(request.leadingKey, of: call, byteCount: message.count)
         if Keyspace.isReadOnly(request) {
+            // An operation has seven bytes or more on the wire.
+            let decoded = min(message.count / 7, limits.total) * Limits.decodedOperationBytes
             guard calls.admit(call, RequestCost(.interactive, .read)),
-                calls.retain(message.count, for: call)
+                calls.retain(message.count + decoded, for: call)
             else { return }
             if request.isSerializable { return read(call, request) }
             pendingReads.insert(.txn(request), for: call.id)

@@ -4,6 +4,7 @@ internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletNodeRuntime
+internal import MartletOperations
 internal import MartletStreams
 
 /// A fetch from its arrival until its response.
@@ -103,9 +104,10 @@ final class FetchHandler: RequestHandler {
             mayFollow: !request.rackID.isEmpty || replica == LocalReplica.debuggingReplicaID,
             isIncremental: session != nil && request.sessionEpoch > 0
         )
-        let latest = now + UInt64(Limits.fetchWaitMillisecondsMax) * 1_000_000
-        let deadline =
-            context.buffers.mayWait(call) ? min(call.context.deadline ?? now, latest) : now
+        let waitMax =
+            context.buffers.mayWait(call)
+            ? Limits.fetchWaitMillisecondsMax : Limits.shortFetchWaitMilliseconds
+        let deadline = min(call.context.deadline ?? now, now + UInt64(waitMax) * 1_000_000)
         lastID += 1
         read(
             FetchOperation(
@@ -347,7 +349,7 @@ final class FetchHandler: RequestHandler {
     private func startWaiting(_ operation: FetchOperation, _ pass: Pass) {
         guard operations.updateValue(operation, forKey: operation.id) == nil else { return }
         // A session watches its partitions itself.
-        let groups = operation.session == nil ? pass.partitions.compactMap(\.group) : []
+        let groups = operation.session == nil ? pass.partitions.compactMap(\.group).once : []
         operation.session?.waitingFetch = operation.id
         waiting.insert(
             operation.id,

@@ -338,6 +338,7 @@ final class CallerSession: FlushableSession {
         }
         guard !login.isRaw, !context.isShuttingDown else { return false }
         if request.byteCount > Limits.bulkRequestBytes,
+            holder != .soleTenant || request.api != .produce,
             context.buffers.pending.available(to: holder) <= 0
         {
             return BudgetDelay.requests.note()

@@ -59,7 +59,12 @@ public final class ConnectionGate: Sendable {
     ) throws -> NIOSSLServerHandler {
         let source = channel.remoteAddress
         let tls = filter?.acceptingHandler(context) ?? NIOSSLServerHandler(context: context)
-        try channel.pipeline.syncOperations.addHandler(tls)
+        let limiter = TLSBufferLimiter()
+        try channel.pipeline.syncOperations.addHandlers(
+            limiter,
+            tls,
+            TLSBufferLimiter.Writer(limiter)
+        )
         try channel.pipeline.syncOperations.addHandler(
             HandshakeFailureHandler {
                 self.reject(Rejection(listener: listener, source: source, reason: $0))

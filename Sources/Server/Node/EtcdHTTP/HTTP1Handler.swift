@@ -18,6 +18,9 @@ final class HTTP1Handler: ChannelDuplexHandler {
     private var context: ChannelHandlerContext?
     private var isReadPaused = false
 
+    /// False once the decoder has failed, after which input is discarded.
+    private var isDecoding = true
+
     /// The handlers of an HTTP/1 connection, in pipeline order.
     static func pipeline(
         _ front: EtcdFront,
@@ -61,6 +64,7 @@ final class HTTP1Handler: ChannelDuplexHandler {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard isDecoding else { return }
         switch unwrapInboundIn(data) {
         case .head(let head):
             guard head.version.major == 1, !head.uri.hasLongCombiningRun,
@@ -95,10 +99,13 @@ final class HTTP1Handler: ChannelDuplexHandler {
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         switch error {
         case HTTPParserError.headerOverflow, is ByteToMessageDecoderError.PayloadTooLargeError:
+            removeDecoder(context)
             session.receive(.failure(.headTooLarge))
         // After its first error, the decoder reports all further input as this.
         case is ByteToMessageDecoderError: return
-        case is HTTPParserError: session.receive(.failure(.malformed))
+        case is HTTPParserError:
+            removeDecoder(context)
+            session.receive(.failure(.malformed))
         default: if !RemoteHalfClosure.isEndOfInput(error) { context.close(promise: nil) }
         }
     }
@@ -106,6 +113,17 @@ final class HTTP1Handler: ChannelDuplexHandler {
     func read(context: ChannelHandlerContext) {
         isReadPaused = !session.acceptsInput
         if !isReadPaused { context.read() }
+    }
+
+    /// A failed decoder would keep its input for as long as the connection lingers.
+    private func removeDecoder(_ context: ChannelHandlerContext) {
+        let pipeline = context.pipeline.syncOperations
+        guard exchange(&isDecoding, with: false),
+            let decoder = try? pipeline.context(
+                handlerType: ByteToMessageHandler<HTTPRequestDecoder>.self
+            )
+        else { return }
+        pipeline.removeHandler(context: decoder, promise: nil)
     }
 
     private func endSession() {

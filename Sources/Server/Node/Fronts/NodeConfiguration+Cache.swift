@@ -35,6 +35,7 @@ extension NodeConfiguration {
             memory.etcdRequestBytes,
             min(Self.cacheBufferBytesMin, memory.limit.bytes / 4)
         )
+        settings.tenantConnectionsMax = portConnections
         settings.bufferPool = pools.connections
         settings.scriptPool = pools.requests
         settings.transactionOperationsMax = txnOperationsMax
