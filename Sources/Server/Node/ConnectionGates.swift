@@ -35,10 +35,10 @@ struct ConnectionGates: Sendable {
 }
 
 extension NodeConfiguration {
-    /// A connection takes up to half of this outside the pools.
-    private static let connectionBytes = 64 << 10
-
-    fileprivate var connectionsInMemory: Int { memory.limit.bytes / Self.connectionBytes }
+    /// A connection takes up to 30 KiB outside the pools, and 120 KiB with TLS.
+    fileprivate var connectionsInMemory: Int {
+        memory.limit.bytes / (listeners.contains { $0.tls != nil } ? 192 << 10 : 64 << 10)
+    }
 
     /// What the tenants of one port may open; all ports draw on the same descriptors and memory.
     var portConnections: Int {

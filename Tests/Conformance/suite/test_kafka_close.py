@@ -69,8 +69,10 @@ def test_acks_0_records_are_stored(request, name, kind, disconnect):
     assert_stored(cluster, name, VALUES)
 
 
-def test_requests_whose_responses_cannot_be_sent_are_processed(single, name):
-    connection, process = connect(single, name), single.nodes[0].process
+@pytest.mark.parametrize("kind", ["single", "secured"])
+def test_requests_whose_responses_cannot_be_sent_are_processed(request, name, kind):
+    cluster = request.getfixturevalue(kind)
+    connection, process = connect(cluster, name), cluster.nodes[0].process
     api_versions = struct.pack(">ihhih", 10, 18, 0, 0, -1)
     values = VALUES[:200]
     process.freeze()
@@ -79,8 +81,8 @@ def test_requests_whose_responses_cannot_be_sent_are_processed(single, name):
         reset(connection)
     finally:
         process.send_signal(signal.SIGCONT)
-    assert_stored(single, name, values)
-    wait_until(lambda: single.nodes[0].metric("martlet_kafka_connections") <= 1, "connections to be freed")
+    assert_stored(cluster, name, values)
+    wait_until(lambda: cluster.nodes[0].metric("martlet_kafka_connections") <= 1, "connections to be freed")
 
 
 def test_librdkafka_exits_after_acks_0_with_a_node_down(degraded, name):

@@ -60,9 +60,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
     private var number: UInt64 = 0
     private var isRunning = false
     private var needsFlush = false
-
-    /// The connection's place among those of the port, and the holder that it was assigned for.
-    private var share: (slot: ConnectionSlot, holder: BudgetHolder)?
+    private var slot: ConnectionSlot?
 
     /// The bytes that the socket has been given since it was last writable.
     private var unsentBytes = 0
@@ -119,28 +117,36 @@ public final class CacheSession: ProtocolSession, CommandSource {
         access.tracked = channel.peer?.tracked
         let isPrivate = listener.isEncrypted || channel.peer?.isLoopback == true
         interpreter = Interpreter(front, number: number, access: access, isPrivate: isPrivate)
-        let tenancy = front.context.shard.metadata?.tenancy
-        let holder = tenancy?.holder(for: .anonymous) ?? .soleTenant
-        let budget = front.node.tenantConnections
-        share = (ConnectionSlot(in: budget, for: holder, at: front.node.now().instant), holder)
+        takeSlot(for: front.context.shard.metadata?.tenancy.holder(for: .anonymous) ?? .soleTenant)
         if front.isShuttingDown { close() }
     }
 
     /// Closes the connection if it has not logged in, and must make room for others.
     func evictIfAnonymous(at now: Instant) {
-        guard share?.slot.isEvicted(at: now) == true else { return }
+        guard slot?.isEvicted(at: now) == true else { return }
+        // A client with a certificate need not have sent anything.
+        resume()
+        guard slot?.holder == .unauthenticated else { return }
+        slot = nil
         front.context.quotas.noteRejectedConnection(.share)
         close()
     }
 
+    private func takeSlot(for holder: BudgetHolder) {
+        slot = ConnectionSlot(
+            in: front.node.tenantConnections,
+            for: holder,
+            at: front.node.now().instant
+        )
+    }
+
     /// Moves the connection to its user's tenant; false if that has its share of the port.
     private func claimShare(for access: SessionAccess) -> Bool {
-        guard share?.holder != access.holder else { return true }
-        share?.holder = access.holder
-        if share?.slot.assign(to: access.isClusterAdmin ? .admin : access.holder) != false {
-            return true
-        }
-        front.context.quotas.noteRejectedConnection(.share, of: access.holder)
+        let holder = access.holder != .soleTenant && access.isClusterAdmin ? .admin : access.holder
+        // After RESET, a client has time to log in again.
+        if holder == .unauthenticated, slot?.holder != holder { takeSlot(for: holder) }
+        if slot?.assign(to: holder) != false { return true }
+        front.context.quotas.noteRejectedConnection(.share, of: holder)
         return false
     }
 
@@ -171,7 +177,7 @@ public final class CacheSession: ProtocolSession, CommandSource {
         interpreter?.client.subscriber.unsubscribeAll()
         interpreter?.input = .closed
         interpreter?.releaseMemory()
-        (channel, interpreter, share) = (nil, nil, nil)
+        (channel, interpreter, slot) = (nil, nil, nil)
         front.unregister(number)
     }
 

@@ -18,15 +18,28 @@ final class TLSBufferLimiter: ChannelDuplexHandler {
     private var holdsFlushes = false
     private var undeliveredBytes = 0
 
+    /// Input that has not been passed on; a session's failed write can bring other events meanwhile.
+    private var pending: ByteBuffer?
+
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        var rest = unwrapInboundIn(data)
-        while rest.readableBytes > 0, context.channel.isActive {
-            if undeliveredBytes == Self.pieceBytes { channelReadComplete(context: context) }
-            let count = min(rest.readableBytes, Self.pieceBytes - undeliveredBytes)
-            guard let piece = rest.readSlice(length: count) else { return }
-            undeliveredBytes += count
-            context.fireChannelRead(wrapInboundOut(piece))
-        }
+        pending.setOrWriteImmutableBuffer(unwrapInboundIn(data))
+        passPending(context)
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        passPending(context)
+        context.fireUserInboundEventTriggered(event)
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        passPending(context)
+        context.fireErrorCaught(error)
+    }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        passPending(context)
+        if undeliveredBytes > 0 { channelReadComplete(context: context) }
+        context.fireChannelInactive()
     }
 
     func channelReadComplete(context: ChannelHandlerContext) {
@@ -35,6 +48,19 @@ final class TLSBufferLimiter: ChannelDuplexHandler {
     }
 
     func flush(context: ChannelHandlerContext) { if !holdsFlushes { context.flush() } }
+
+    private func passPending(_ context: ChannelHandlerContext) {
+        while let available = pending?.readableBytes, available > 0 {
+            let count = min(available, Self.pieceBytes - undeliveredBytes)
+            guard count > 0, let piece = pending?.readSlice(length: count) else {
+                channelReadComplete(context: context)
+                continue
+            }
+            undeliveredBytes += count
+            context.fireChannelRead(wrapInboundOut(piece))
+        }
+        pending = nil
+    }
 
     /// Has the TLS handler encrypt each piece before it gets the next.
     final class Writer: ChannelOutboundHandler {
