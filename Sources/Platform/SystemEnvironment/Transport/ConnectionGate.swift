@@ -36,7 +36,7 @@ public final class ConnectionGate: Sendable {
             openCount.subtract(1, ordering: .relaxed)
             let reason =
                 "too many connections: the open file limit and --memory allow \(limit); "
-                + "close idle clients, or raise the lower limit (LimitNOFILE, or 64 KiB for each)"
+                + "close idle clients, or raise whichever allows fewer (LimitNOFILE, --memory)"
             reject(Rejection(listener: listener, source: channel.remoteAddress, reason: reason))
             throw TooManyConnections()
         }
