@@ -474,8 +474,8 @@ def test_quotas_usage_and_the_audit_log(tenants):
     account = tenants.create_tenant("limited", "--quota", "request-rate=50", "--quota", "connections=1")
     with RawConnection.of(account) as connection:
         assert connection.pipeline([["SET", "a", b"x" * 1000]] * 150) == [("+", b"OK")] * 150
-        with RawConnection.of(account) as second:
-            assert b"max number of clients" in second.call("PING")[1]
+        with pytest.raises(redis.ConnectionError, match="max number of clients"):
+            client(account).ping()
 
     def usage(column):
         rows = json.loads(tenants.admin.cli("tenant", "usage", "limited", "-o", "json", role="kafka").stdout)

@@ -4,30 +4,29 @@ public import MartletModel
 /// One connection's place among those of its port, first as an unauthenticated one and then as a tenant's.
 ///
 /// A new connection is never rejected for its share, because it may be an admin's. Instead, those that have
-/// had time to log in are closed while there are too many of them.
+/// had time to log in are closed while there are too many of them. The connections of an admin or a sole
+/// tenant have no share, and take nothing from one.
 public struct ConnectionSlot {
     /// The time in which a client can log in, however many others do not.
     static let loginNanoseconds: UInt64 = 2_000_000_000
 
     private let budget: SharedBudget
     private let openedAt: Instant
-    private var lease: BudgetLease
+    private var lease: BudgetLease?
+    public private(set) var holder: BudgetHolder
 
     public init(in budget: SharedBudget, under tenancy: Tenancy, at now: Instant) {
         self.init(in: budget, for: tenancy.holder(for: .anonymous), at: now)
     }
 
     public init(in budget: SharedBudget, for holder: BudgetHolder, at now: Instant) {
-        self.budget = budget
-        openedAt = now
-        lease = BudgetLease(1, of: budget, for: holder)
+        (self.budget, self.holder, openedAt) = (budget, holder, now)
+        takeLease()
     }
-
-    public var holder: BudgetHolder { lease.holder }
 
     /// Moves the connection to a holder's share; false if that is used up.
     public mutating func assign(to holder: BudgetHolder) -> Bool {
-        guard holder != lease.holder else { return true }
+        guard holder != self.holder else { return true }
         if case .tenant = holder {
             // Connections that have not logged in are about to be closed, and take nothing from a tenant.
             let used = budget.used - budget.held(by: .unauthenticated)
@@ -36,8 +35,14 @@ public struct ConnectionSlot {
                 return false
             }
         }
-        lease = BudgetLease(1, of: budget, for: holder)
+        self.holder = holder
+        takeLease()
         return true
+    }
+
+    private mutating func takeLease() {
+        let hasShare = holder != .admin && holder != .soleTenant
+        lease = hasShare ? BudgetLease(1, of: budget, for: holder) : nil
     }
 
     /// Whether the connection must be closed to make room for others.

@@ -60,7 +60,6 @@ public final class CacheSession: ProtocolSession, CommandSource {
     private var number: UInt64 = 0
     private var isRunning = false
     private var needsFlush = false
-    private var slot: ConnectionSlot?
 
     /// The bytes that the socket has been given since it was last writable.
     private var unsentBytes = 0
@@ -117,37 +116,19 @@ public final class CacheSession: ProtocolSession, CommandSource {
         access.tracked = channel.peer?.tracked
         let isPrivate = listener.isEncrypted || channel.peer?.isLoopback == true
         interpreter = Interpreter(front, number: number, access: access, isPrivate: isPrivate)
-        takeSlot(for: front.context.shard.metadata?.tenancy.holder(for: .anonymous) ?? .soleTenant)
+        access.takeSlot()
         if front.isShuttingDown { close() }
     }
 
     /// Closes the connection if it has not logged in, and must make room for others.
     func evictIfAnonymous(at now: Instant) {
-        guard slot?.isEvicted(at: now) == true else { return }
+        guard let access, access.slot?.isEvicted(at: now) == true else { return }
         // A client with a certificate need not have sent anything.
         resume()
-        guard slot?.holder == .unauthenticated else { return }
-        slot = nil
+        if !access.identity.isAnonymous, access.claimConnection() { return }
+        access.slot = nil
         front.context.quotas.noteRejectedConnection(.share)
         close()
-    }
-
-    private func takeSlot(for holder: BudgetHolder) {
-        slot = ConnectionSlot(
-            in: front.node.tenantConnections,
-            for: holder,
-            at: front.node.now().instant
-        )
-    }
-
-    /// Moves the connection to its user's tenant; false if that has its share of the port.
-    private func claimShare(for access: SessionAccess) -> Bool {
-        let holder = access.holder != .soleTenant && access.isClusterAdmin ? .admin : access.holder
-        // After RESET, a client has time to log in again.
-        if holder == .unauthenticated, slot?.holder != holder { takeSlot(for: holder) }
-        if slot?.assign(to: holder) != false { return true }
-        front.context.quotas.noteRejectedConnection(.share, of: holder)
-        return false
     }
 
     public func receive(_ bytes: UnsafeRawBufferPointer) {
@@ -177,7 +158,8 @@ public final class CacheSession: ProtocolSession, CommandSource {
         interpreter?.client.subscriber.unsubscribeAll()
         interpreter?.input = .closed
         interpreter?.releaseMemory()
-        (channel, interpreter, slot) = (nil, nil, nil)
+        access?.slot = nil
+        (channel, interpreter) = (nil, nil)
         front.unregister(number)
     }
 
@@ -272,10 +254,6 @@ public final class CacheSession: ProtocolSession, CommandSource {
             return .quits
         }
         defer { interpreter.endBurst() }
-        if interpreter.isIdle, !claimShare(for: interpreter.access) {
-            interpreter.output.error("ERR max number of clients reached for the tenant")
-            return .quits
-        }
         let deadline = interpreter.now.instant + Limits.burstNanoseconds
         let claim = interpreter.client.claim
         for count in 1...Limits.commandsPerBurst {

@@ -56,7 +56,7 @@ final class ClientState {
     /// What `CLIENT LIST` shows of the last burst.
     var activity: (at: Instant, command: Command?, version: RESPVersion, queued: Int?)
 
-    /// Whether the client has killed its own connection, which ends after the reply.
+    /// Whether the connection ends after the reply: the client has killed it, or its login found no room.
     var isLeaving = false
 
     /// Whether a write since the last `WAIT` has gone to a key that is not durable.

@@ -278,6 +278,10 @@ final class Interpreter {
             if login != access.identity { (routing, transaction) = (nil, Transaction()) }
             if login.tenant != access.identity.tenant { client.subscriber.unsubscribeAll() }
             access.begin(login)
+            if access.refresh(at: node.now()), !access.claimConnection() {
+                client.isLeaving = true
+                return output.error(SessionAccess.tooManyClients)
+            }
             if let hello { client.greet(hello, &output) } else { output.ok() }
         }
     }
@@ -322,7 +326,7 @@ final class Interpreter {
             return reject(access.protection ?? SessionAccess.loginRequired)
         case .tooManyConnections:
             if sealRound() { return (.proceeded, false) }
-            output.error("ERR max number of clients reached: the connection quota is used up")
+            output.error(SessionAccess.tooManyClients)
             return (.quits, true)
         // Redis clients do not retry, so a command above its quota is delayed instead of rejected.
         case .auditBacklog, .throttled: return (sealRound() ? .proceeded : .sleeps, false)

@@ -10,6 +10,9 @@ internal import MartletNodeRuntime
 final class SessionAccess {
     static let loginRequired = CommandError("NOAUTH Authentication required.")
 
+    /// Client libraries know Redis's exact words, and ignore other errors while they set up a connection.
+    static let tooManyClients = CommandError("ERR max number of clients reached")
+
     let host: String
     private let front: CacheFront
     private let pipeline: RequestPipeline
@@ -17,6 +20,9 @@ final class SessionAccess {
     private(set) var identity = Identity.anonymous
     private(set) var holder = BudgetHolder.soleTenant
     var tracked: TrackedConnection?
+
+    /// Nil for the admin API, and once the connection has ended.
+    var slot: ConnectionSlot?
 
     private var login: LoginStatus
     private var permissions: Permissions?
@@ -51,9 +57,19 @@ final class SessionAccess {
     /// Whether the session is the admin API's, which is no connection and may use internal commands.
     var isInternal: Bool { listener.api != .resp }
 
+    func takeSlot() {
+        slot = ConnectionSlot(
+            in: front.node.tenantConnections,
+            under: front.context.quotas.tenancy,
+            at: front.node.now().instant
+        )
+    }
+
     func begin(_ new: Identity) {
         settle()
         if new != identity { permit = nil }
+        // After RESET, a client has time to log in again.
+        if new.isAnonymous, !identity.isAnonymous, slot != nil { takeSlot() }
         identity = new
         tracked?.note(new)
         checkedVersion = nil
@@ -163,10 +179,15 @@ final class SessionAccess {
     /// Why commands that have waited may not be sent to their owners now.
     func recheck() -> RequestRejection? { pipeline.recheck(identity, login) }
 
-    /// Counts the connection against its quota, once; returns false if that is used up.
-    private func claimConnection() -> Bool {
-        guard permit == nil, !isInternal else { return true }
-        permit = pipeline.acquire(.connection, for: identity)
+    /// Counts the connection against its tenant's share of the port and its quota; false if either is used up.
+    func claimConnection() -> Bool {
+        guard !isInternal else { return true }
+        guard slot?.assign(to: holder != .soleTenant && isClusterAdmin ? .admin : holder) == true
+        else {
+            front.context.quotas.noteRejectedConnection(.share, of: holder)
+            return false
+        }
+        permit = permit ?? pipeline.acquire(.connection, for: identity)
         return permit != nil
     }
 

@@ -1,6 +1,7 @@
 internal import MartletHost
 internal import MartletNodeSettings
 internal import MartletSystemEnvironment
+internal import NIOCore
 internal import NIOSSL
 internal import Synchronization
 
@@ -42,6 +43,8 @@ final class ServerTLS: Sendable {
             configuration.cipherSuiteValues = suites.map { NIOTLSCipher(rawValue: $0) }
         }
         TLSPolicy.enableKeyTypes(in: &configuration)
+        // A closed connection keeps its descriptor until the client answers, or for this long.
+        configuration.shutdownTimeout = .milliseconds(250)
         // Proxies offer both protocols, and carry gRPC only over HTTP/2.
         let servesGRPC = service == .etcd || service == .xds
         configuration.applicationProtocols = servesGRPC ? ["h2", "http/1.1"] : ["http/1.1", "h2"]

@@ -1,4 +1,3 @@
-import MartletController
 import Testing
 
 @testable import MartletNodeRuntime
@@ -29,13 +28,5 @@ import Testing
             ticked.formUnion(due)
         }
         #expect(ticked.count == count)
-    }
-
-    @Test func aSoleTenantsConnectionsBeyondTheBudgetNeedNoEvictionPass() {
-        let budget = SharedBudget(limit: 10)
-        budget.add(11, for: .soleTenant)
-        #expect(!ConnectionSlot.mustEvict(from: budget))
-        budget.add(1, for: .unauthenticated)
-        #expect(ConnectionSlot.mustEvict(from: budget))
     }
 }
