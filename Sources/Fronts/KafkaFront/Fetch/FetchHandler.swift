@@ -104,10 +104,8 @@ final class FetchHandler: RequestHandler {
             mayFollow: !request.rackID.isEmpty || replica == LocalReplica.debuggingReplicaID,
             isIncremental: session != nil && request.sessionEpoch > 0
         )
-        let waitMax =
-            context.buffers.mayWait(call)
-            ? Limits.fetchWaitMillisecondsMax : Limits.shortFetchWaitMilliseconds
-        let deadline = min(call.context.deadline ?? now, now + UInt64(waitMax) * 1_000_000)
+        let latest = now + context.buffers.waitNanosecondsMax(of: call)
+        let deadline = min(call.context.deadline ?? now, latest)
         lastID += 1
         read(
             FetchOperation(

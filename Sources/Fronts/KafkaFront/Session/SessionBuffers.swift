@@ -63,11 +63,14 @@ final class SessionBuffers {
         !producing.hasRoom(for: holder) && producing.load(of: holder) > 0
     }
 
-    /// Whether a fetch of this shard's connection may keep its request while it waits for records.
-    func mayWait(_ call: Call) -> Bool {
-        pending.available(to: call.scope.holder) > pending.limitBytes / 16
+    /// How long a fetch of this shard's connection may keep its request while it waits for records.
+    func waitNanosecondsMax(of call: Call) -> UInt64 {
+        let hasRoom =
+            pending.available(to: call.scope.holder) > pending.limitBytes / 16
             || !call.isPipelined
                 && sessions[call.client]?.replies.openBytes ?? 0 <= Limits.smallFetchBytes
+        return UInt64(hasRoom ? Limits.fetchWaitMillisecondsMax : Limits.shortFetchWaitMilliseconds)
+            * 1_000_000
     }
 
     func addResponseBytes(_ byteCount: Int, for holder: BudgetHolder) {

@@ -66,7 +66,7 @@ final class ShareFetcher: RequestHandler {
         _ budget: ShareBudget,
         in session: ShareSession,
         for caller: ShareCaller,
-        mayWait: Bool,
+        waitingUpTo nanoseconds: UInt64,
         completion: @escaping (Results) -> Void
     ) {
         lastID += 1
@@ -77,9 +77,8 @@ final class ShareFetcher: RequestHandler {
             for: caller,
             completion: completion
         )
-        let latest = now + UInt64(Limits.fetchWaitMillisecondsMax) * 1_000_000
-        let deadline = min(caller.call.context.deadline ?? now, latest)
-        operation.isExpired = !mayWait || deadline <= now || context.isShuttingDown
+        let deadline = min(caller.call.context.deadline ?? now, now + nanoseconds)
+        operation.isExpired = deadline <= now || context.isShuttingDown
         findTargets(of: operation)
         session.latestFetch = operation.id
         operationsByID[operation.id] = operation

@@ -71,9 +71,9 @@ final class ShareRequestHandler: RequestHandler {
         if request.epoch == ShareRequest.initialEpoch { sessionConnections.insert(call.client.id) }
         let number = FNV1a.hash(of: request.member) % UInt64(context.router.shardCount)
         // A long poll would delay the confirmation of the acknowledgements.
-        let mayWait = !request.hasAcknowledgements && context.buffers.mayWait(call)
+        let waitMax = request.hasAcknowledgements ? 0 : context.buffers.waitNanosecondsMax(of: call)
         context.router.send(to: ShardID(Int(number))) {
-            $0.shareRequests.serve(request, call, mayWait: mayWait)
+            $0.shareRequests.serve(request, call, waitingUpTo: waitMax)
         }
     }
 
@@ -84,7 +84,7 @@ final class ShareRequestHandler: RequestHandler {
         }
     }
 
-    private func serve(_ request: ShareRequest, _ call: Call, mayWait: Bool) {
+    private func serve(_ request: ShareRequest, _ call: Call, waitingUpTo waitMax: UInt64) {
         let group = call.scope.storedID(request.group)
         let settings = ShareGroupSettings(of: group, on: shard)
         let caller = ShareCaller(
@@ -111,7 +111,7 @@ final class ShareRequestHandler: RequestHandler {
         }
         if request.epoch == ShareRequest.finalEpoch { releaseRecords(of: session) }
         guard let budget = request.budget else { return parts.set(true, at: 1) }
-        fetcher.fetch(budget, in: session, for: caller, mayWait: mayWait) { [self] results in
+        fetcher.fetch(budget, in: session, for: caller, waitingUpTo: waitMax) { [self] results in
             for (target, result) in results {
                 switch result {
                 case .success(let delivery): response[target].delivery = delivery
