@@ -73,7 +73,7 @@ struct TypedCallTests {
         "ServiceError.swift": "S3 has one code for all causes of a denial",
         "KubernetesError.swift": "Kubernetes has no code for these",
         "Execution.swift": "SQLite has one code for all errors in a statement",
-        "KafkaOptions.swift": "a suggestion takes the misspelled name from the text",
+        "KafkaOptions.swift": "a hint names the topic that the text quotes",
     ]
 
     /// The files that connect to another process, and why.

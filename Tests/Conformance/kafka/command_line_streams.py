@@ -41,7 +41,7 @@ def _topics(checks, martlet, refused, equal):
           b"created topic orders: 3 partitions on 1 node each\n")
     refused(checks, "a topic twice", martlet(*create), "topic 'orders' already exists", 1)
     refused(checks, "a misspelt setting", martlet("topic", "create", "x", "--set", "retention.m=1"),
-            "'retention.m' is not a topic setting", 1, "retention.ms=")
+            "'retention.m' is not a topic setting: did you mean 'retention.ms'?", 1)
     refused(checks, "a misspelt topic", martlet("topic", "describe", "ordres"),
             "there is no topic 'ordres'", 1, "martlet topic describe orders")
     refused(checks, "a misspelt verb", martlet("topic", "lsit"), "'martlet topic lsit'", 64, "list")

@@ -24,9 +24,9 @@ extension Connection {
         case .rejected(let text) where RedisErrorCode(of: text) == .loginRequired:
             return loginRequired
         case .rejected(let text) where RedisErrorCode(of: text) == .clusterDown:
-            // A Redis error has no field for its outcome.
-            guard text.contains("not executed") else { return outcomeUnknown(error.description) }
-            return unavailable(error.description)
+            // The code does not say whether a write was executed, and a source is only read.
+            let isRead = error.role == "source"
+            return isRead ? unavailable(error.description) : outcomeUnknown(error.description)
         case .rejected(let text):
             return CommandFailure(
                 RedisErrorCode(of: text) == .permissionDenied ? .denied : .failure,

@@ -108,7 +108,7 @@ package struct KafkaOptions: ParsableArguments {
             CommandFailure(
                 failure: message,
                 cause: "the server rejected the request (\(code))",
-                fix: fix(code, message, connection)
+                fix: fix(code, connection)
             )
         case .timedOut: connection.timedOut
         case .connectionLost:
@@ -140,16 +140,11 @@ package struct KafkaOptions: ParsableArguments {
         }
     }
 
-    private static func fix(
-        _ code: KafkaErrorCode,
-        _ message: String,
-        _ connection: Connection
-    ) -> String {
+    private static func fix(_ code: KafkaErrorCode, _ connection: Connection) -> String {
         switch code {
         case .topicAlreadyExists: "martlet topic list"
         case .policyViolation: "correct the request; if it exceeds a quota: martlet quota list"
-        case .invalidConfig:
-            similarSetting(in: message).map { "\($0)=VALUE" } ?? "correct the value"
+        case .invalidConfig: "correct the setting"
         case .nonEmptyGroup, .unknownMemberID: "stop its members first: martlet group describe NAME"
         case .groupIDNotFound: "martlet group list"
         case .listenerNotFound:
@@ -158,15 +153,5 @@ package struct KafkaOptions: ParsableArguments {
             "try again, or check the cluster: \(connection.statusCommand)"
         default: "correct the request; retrying it will not help"
         }
-    }
-
-    /// The message for an unknown setting lists the valid ones.
-    private static func similarSetting(in message: String) -> String? {
-        guard let named = message.split(separator: "'").first else { return nil }
-        let known = message.dropFirst(named.count).split { " ,:".contains($0) }
-        return Suggestion.nearest(
-            to: String(named),
-            among: known.map(String.init).filter { $0.contains(".") }
-        )
     }
 }

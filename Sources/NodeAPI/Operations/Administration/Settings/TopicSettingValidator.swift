@@ -1,4 +1,5 @@
 internal import MartletController
+internal import MartletHost
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletNodeRuntime
@@ -19,13 +20,11 @@ struct TopicSettingValidator {
         if name == RetentionHandover.setting { return RetentionHandover.validate(value ?? "") }
         if name == AcceptedLoss.setting { return validate(acceptedLoss: value) }
         guard let definition = TopicSettingDefinition.named(name) else {
-            return .failure(
-                AdminError(
-                    .invalidConfig,
-                    "'\(name)' is not a topic setting: expected one of "
-                        + TopicSettingDefinition.all.map(\.name).joined(separator: ", ")
-                )
-            )
+            let known = TopicSettingDefinition.all.map(\.name)
+            let hint =
+                Suggestion.nearest(to: name, among: known).map { "did you mean '\($0)'?" }
+                ?? "expected one of " + known.joined(separator: ", ")
+            return .failure(AdminError(.invalidConfig, "'\(name)' is not a topic setting: \(hint)"))
         }
         return Result { () throws(AdminError) in
             try definition.validated(value ?? definition.defaultValue ?? "")
