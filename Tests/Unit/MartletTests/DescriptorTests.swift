@@ -10,6 +10,7 @@ import Testing
 @testable import MartletAdminAPI
 @testable import MartletAdminClient
 @testable import MartletCLISupport
+@testable import MartletCacheFront
 @testable import MartletClusterCommands
 @testable import MartletOperator
 @testable import MartletResources
@@ -49,6 +50,28 @@ private struct ExtendedKeyspace: DeclaredResource, ServedResource, Equatable {
 
     static func plan(deleting name: String, as caller: Caller) async throws -> LossPlan {
         try await KeyspaceResource.plan(deleting: name, as: caller)
+    }
+}
+
+private final class Recorder: OperationExecutor {
+    private(set) var effects: [String] = []
+
+    func note(_ effect: Any) { effects.append("\(effect)") }
+
+    func execute<Operation: AdminOperation>(_ operation: Operation) { note(operation) }
+}
+
+extension ResourceField {
+    /// A valid value that is not the default.
+    fileprivate var sample: JSONValue {
+        switch kind {
+        case .string: "b"
+        case .choice(let words): .string(words[0])
+        case .bool: true
+        case .integer(let range, _): .integer(range.upperBound)
+        case .stringList, .stringSet: ["b"]
+        case .stringMap: ["b": "c"]
+        }
     }
 }
 
@@ -162,20 +185,57 @@ private struct ExtendedKeyspace: DeclaredResource, ServedResource, Equatable {
         #expect(cleared.changedValues(since: keyspace) == ["idle_ms": 0])
     }
 
-    /// The requests are written by hand, and would otherwise drop a new field silently.
-    @Test func eachMutableFieldReachesItsRequest() {
-        func check<Resource: DeclaredResource>(_ request: (Resource) -> some Equatable) {
-            for field in Resource.mutableFields {
-                let changed = Resource(checked: ["name": "a", field.name: field.emptyValue])
-                #expect(
-                    request(changed) != request(Resource(checked: ["name": "a"])),
-                    "\(field.name)"
-                )
+    /// The fields that make no difference to what `run` does with a resource that has `base`.
+    private func dropped<Resource: DeclaredResource>(
+        from base: [String: JSONValue] = ["name": "a"],
+        by run: (Resource, Recorder) async throws -> Void
+    ) async -> [String] {
+        func effects(_ values: [String: JSONValue]) async -> [String]? {
+            let recorder = Recorder()
+            return (try? await run(Resource(checked: values), recorder)).map { recorder.effects }
+        }
+        var names: [String] = []
+        let usual = await effects(base)
+        for field in Resource.mutableFields where base[field.name] == nil {
+            let changed = await effects(base.merging([field.name: field.sample]) { $1 })
+            if changed == nil || changed == usual { names.append(field.name) }
+        }
+        return names
+    }
+
+    /// The operations are written by hand, and would otherwise drop a new field silently.
+    @Test func eachMutableFieldReachesItsOperation() async {
+        let stored = TopicResource(name: "a")
+        let results = [
+            await dropped { (new: TenantResource, node) in try await node.create(new, named: "a") },
+            await dropped(from: [:]) { (new: TenantUpdate, node) in
+                try await node.update(new, named: "a")
+            },
+            await dropped { (new: TopicResource, node) in try await node.create(new) },
+            await dropped { (new: TopicResource, node) in
+                try await node.update(new.update(since: stored))
+            },
+            await dropped { (new: KeyspaceResource, node) in node.note(new.policy as Any) },
+            await dropped { (new: KeyspaceResource, node) in node.note(new.update(of: "a")) },
+        ]
+        #expect(results.allSatisfy { $0.isEmpty }, "\(results)")
+    }
+
+    @Test func eachFieldOfACachePrefixIsStoredInSomeMode() async {
+        var left = Set(CachePrefixResource.fields.map(\.name))
+        let bases: [[String: JSONValue]] = [
+            ["prefix": "a", "mode": "durable"],
+            ["prefix": "a", "mode": "write-back", "keyspace": "a"],
+        ]
+        for base in bases {
+            let names = await dropped(from: base) { (new: CachePrefixResource, node) in
+                var rule = try PrefixRule(new)
+                rule.id = nil
+                node.note((rule, new.policy))
             }
+            left.formIntersection(names)
         }
-        check { (keyspace: KeyspaceResource) in keyspace.update(of: "a") }
-        check { (topic: TopicResource) in topic.update(since: .init(name: "a", settings: ["b": ""]))
-        }
+        #expect(left == [])
     }
 
     /// This crashes if the descriptor has a field that the API does not report.
