@@ -21,8 +21,8 @@ def produced(rate=None, cpu=None, disk=None):
     ]
 
 
-def consumed(name, factor=None):
-    return [Figure(f"{name}_rate", "MB/s", factor), Figure(f"{name}_cpu", "CPU-s/GB", factor)]
+def consumed(name, rate=None, cpu=None):
+    return [Figure(f"{name}_rate", "MB/s", rate), Figure(f"{name}_cpu", "CPU-s/GB", cpu)]
 
 
 def called(name, cpu=None):
@@ -31,28 +31,28 @@ def called(name, cpu=None):
 
 # The title, the part that measures it, and its figures.
 ROWS = [
-    ("produce 256 KiB batches", "bulk", produced(rate=1, cpu=0.5, disk=1.15)),
+    ("produce 256 KiB batches", "bulk", produced(rate=2, cpu=0.5, disk=1.15)),
     ("produce 256 KiB batches, TLS", "bulk-tls", produced()),
-    ("produce with Java's default 16 KiB batches", "java", produced(rate=2, disk=1.2)),
+    ("produce with Java's default 16 KiB batches", "java", produced(rate=2, cpu=0.5, disk=1.2)),
     ("produce at 500/s: latency", "tail", [Figure("p50", "ms p50"), Figure("p99", "ms p99", 1)]),
-    ("consume what was just written", "bulk", consumed("fresh", 1)),
+    ("consume what was just written", "bulk", consumed("fresh", rate=1, cpu=1.35)),
     ("consume what was just written, TLS", "bulk-tls", consumed("fresh")),
-    ("consume from a cold cache", "bulk", consumed("cold", 1)),
+    ("consume from a cold cache", "bulk", consumed("cold", rate=1, cpu=1.45)),
     ("consume again", "groups", consumed("hot1")),
     ("consume again, TLS", "groups-tls", consumed("hot1")),
     ("consume again, 5 groups", "groups", consumed("hot5")),
     ("consume again, 5 groups, TLS", "groups-tls", consumed("hot5")),
     ("consume from a cold cache, 5 groups", "groups", consumed("cold5")),
-    ("put at saturation", "keys", called("put", 1 / 6)),
+    ("put at saturation", "keys", called("put", 1 / 8)),
     ("put at saturation, TLS", "keys-tls", called("put")),
     ("put at saturation, from `martlet bench`", "own-client", called("put", 0.1)),
     ("peak memory of three nodes during puts", "keys", [Figure("memory", "MiB", 1)]),
     ("linearizable read", "keys", called("get", 0.1)),
     ("linearizable read, TLS", "keys-tls", called("get")),
     ("lease renewal", "leases", called("renew")),
-    ("put at 2,000/s", "paced", [Figure("cpu", "CPU-µs", 0.5), Figure("written", "bytes written per node")]),
+    ("put at 2,000/s", "paced", [Figure("cpu", "CPU-µs", 1 / 3), Figure("written", "bytes written per node")]),
     ("put at 2,000/s: latency", "paced", [Figure("p50", "ms p50", 0.5), Figure("p99", "ms p99")]),
-    ("put p50 beside a producer, against alone", "beside", [Figure("ratio", "times", limit=2)]),
+    ("put p50 beside a producer, against alone", "beside", [Figure("ratio", "times", limit=1.3)]),
     ("large keyspace: put", "large", [*called("put"), Figure("put_written", "bytes written")]),
     ("large keyspace: get", "large", called("get")),
     ("large keyspace: get from the disk", "large", called("cold")),
