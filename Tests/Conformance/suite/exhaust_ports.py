@@ -37,6 +37,8 @@ class PausedClient:
         self.http = h2.connection.H2Connection()
         self.http.initiate_connection()
         self.http.update_settings({h2.settings.SettingCodes.INITIAL_WINDOW_SIZE: window})
+        if window > 65_535:
+            self.http.increment_flow_control_window(window)
         self.sync()
 
     def close(self):

@@ -1,12 +1,14 @@
 """Whatever many connections each make a node keep, it stays within --memory."""
 
 import os
+import queue
 import select
 import socket
 import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
+from functools import partial
 
 import grpc
 import pytest
@@ -20,10 +22,11 @@ from exhaust_ports import (
     settled,
     string,
 )
-from harness import create_topic, rpc, wait_until
+from harness import create_topic, rpc, wait_until, xds
 from harness.cache import RawConnection, client, with_cache
 from harness.durable import api_of, start_open
 from harness.raw_produce import produce_once
+from ports import free_port
 from test_cache_memory import encode
 from test_key_memory import MIB
 from test_memory_pools import MARGIN, REFUSALS, peak_mib, pool_mib
@@ -37,8 +40,8 @@ HEADERS, CONTINUATION, END_HEADERS = 1, 9, 4
 PADDING = b"\x7a" + rpc.RangeRequest(key=bytes(MIB // 2)).SerializeToString()[1:]
 
 
-def etcd(node, stack):
-    return stack.enter_context(closing(PausedClient(node.cluster.host, node.ports["etcd"])))
+def etcd(node, stack, window=100):
+    return stack.enter_context(closing(PausedClient(node.cluster.host, node.ports["etcd"], window=window)))
 
 
 def send_headers(node, stack, last_flags):
@@ -143,9 +146,116 @@ def test_a_tenant_gets_its_share_of_redis_connections(make_cluster):
     with ExitStack() as stack:
         replies = (stack.enter_context(connect()).call("PING") for _ in range(400))
         assert b"max number of clients" in next((text for kind, text in replies if kind == "-"), b"")
+        with pytest.raises(redis.ConnectionError, match="max number of clients"):
+            client(hog).ping()
         assert client(other).ping()
         assert "hog" in site.admin.cli("tenant", "list").stdout
     wait_until(lambda: client(hog).ping(), "room", ignore=redis.RedisError)
+
+
+def test_an_admin_takes_nothing_from_a_tenants_share(make_cluster):
+    site = start_secured(make_cluster)
+    tenant, connect = site.create_tenant("tenant"), connect_with_certificate(site, site.admin.login)
+    with ExitStack() as stack:
+        for _ in range(300):
+            assert stack.enter_context(connect()).call("PING") == ("+", b"PONG")
+        assert client(tenant).ping()
+
+
+def test_the_first_tenant_finds_room_beside_older_connections(make_cluster):
+    site = start_secured(make_cluster)
+    connect = connect_with_certificate(site, "app")
+    with ExitStack() as stack:
+        older = [stack.enter_context(connect()) for _ in range(300)]
+        assert {connection.call("PING")[0] for connection in older} == {"+"}
+        assert client(site.create_tenant("first")).ping()
+        # A third of the node's 682 connections is for the port, and half of that for one tenant.
+        assert 110 <= [connection.call("PING")[0] for connection in older].count("+") <= 114
+
+
+def unread_http1(port, path, count):
+    def connect(node, stack):
+        reader = stack.enter_context(socket.create_connection((node.cluster.host, node.ports[port]), 60))
+        reader.sendall(b"GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n" % path * count)
+
+    return connect
+
+
+def unread_http2_pages(node, stack, window):
+    caller = etcd(node, stack, window)
+    head = {":method": "GET", ":path": "/metrics", ":scheme": "http", ":authority": "h"}
+    for stream in range(1, 40, 2):
+        caller.http.send_headers(stream, head.items(), end_stream=True)
+    caller.socket.sendall(caller.http.data_to_send())
+
+
+def unread_values(node, stack, window):
+    caller = etcd(node, stack, window)
+    for _ in range(10):
+        caller.call("/etcdserverpb.KV/Range", rpc.RangeRequest(key=b"large").SerializeToString(), end=True)
+    caller.socket.sendall(caller.http.data_to_send())
+
+
+UNREAD = {
+    "metrics": unread_http1("http", b"/metrics", 30),
+    "console files": unread_http1("http", b"/console/app.css", 300),
+    "metrics on the etcd port": unread_http1("etcd", b"/metrics", 30),
+    "HTTP/2 metrics": partial(unread_http2_pages, window=100),
+    "HTTP/2 metrics, open window": partial(unread_http2_pages, window=1 << 30),
+    "values, open window": partial(unread_values, window=1 << 30),
+    "values but for their ends": partial(unread_values, window=MIB - 100),
+}
+
+
+@pytest.mark.parametrize("name", UNREAD)
+def test_unread_responses_keep_little(make_cluster, name):
+    cluster = start(make_cluster)
+    node = cluster.nodes[0]
+    cluster.etcd().put(b"large", bytes(MIB))
+    create_topic(cluster, "t" * 200, partitions=250)
+    with ExitStack() as stack:
+        for number in range(500):
+            with suppress(*REFUSALS):
+                UNREAD[name](node, stack)
+            # Requests that arrive together share a page.
+            if number % 4 == 0:
+                time.sleep(0.02)
+        time.sleep(5)
+        assert peak_mib(node) <= 128 * MARGIN
+    wait_until(lambda: node.metric("process_cpu_seconds_total"), "a scrape", ignore=(OSError, KeyError))
+
+
+def test_unread_xds_responses_keep_little(make_cluster):
+    cluster, port, services = make_cluster(1, start=False), free_port(), ["a", "b", "c"]
+    api = api_of(start_open(cluster, "--memory", "128MiB", "--xds", f"{cluster.host}:{port}"))
+
+    def register(number):
+        path = f"services/{services[number % 3]}/instances/i{number}"
+        body = {"address": "127.0.0.1", "port": 1 + number, "ttl_seconds": 3600, "zone": f"zone-{number:050}"}
+        wait_until(lambda: api.status("PUT", path, body) == 200, path)
+
+    with ExitStack() as stack, ThreadPoolExecutor(16) as pool:
+        list(pool.map(register, range(6_000)))
+        names = ((3, name) for name in services)
+        request = xds.encode((2, xds.encode((1, "client"))), *names, (4, xds.TYPES["endpoint"]))
+        for _ in range(400):
+            caller = stack.enter_context(closing(PausedClient(cluster.host, port)))
+            caller.call(xds.ADS, request)
+            caller.sync()
+        time.sleep(8)
+        assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
+    with grpc.insecure_channel(f"{cluster.host}:{port}") as channel:
+        requests = queue.SimpleQueue()
+        requests.put(request)
+        response = next(channel.stream_stream(xds.ADS)(iter(requests.get, None), timeout=60))
+        requests.put(None)
+        assert sum(len(xds.endpoint_ports(each)) for each in xds.select(response, 2, 2)) == 6_000
+
+
+def test_a_long_redis_password_is_rejected_unchecked(make_cluster):
+    site = start_secured(make_cluster)
+    with connect_with_certificate(site, site.admin.login)() as connection:
+        assert b"too long" in connection.call("AUTH", "user", b"p" * 70_000)[1]
 
 
 def test_transactions_without_a_quorum_keep_little(make_cluster):

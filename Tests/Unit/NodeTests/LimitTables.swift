@@ -107,6 +107,7 @@ let limitTables: [String: String] = [
     wait of a fetch | \(ms: MartletKafkaFront.Limits.fetchWaitMillisecondsMax) | a response with what there is
     users whose credentials or quotas one request changes | \(n: MartletKafkaFront.Limits.usersAlteredAtOnceMax) | rejected
     time to log in | \(ns: MartletKafkaFront.Limits.loginNanosecondsMax) | disconnected
+    first SCRAM message | \(bytes: MartletKafkaFront.Limits.scramOpeningBytesMax) | the login fails
     log lines about [unsupported requests](kafka.md#minimum-versions) | \(n: MartletKafkaFront.Limits.unsupportedRequestLinesMax) per node in \(ns: MartletKafkaFront.Limits.unsupportedRequestPeriodNanoseconds), with \(bytes: MartletKafkaFront.Limits.loggedClientIDBytesMax) of the client ID | the next line counts the others
     partitions in a node's fetch sessions | \(n: MartletKafkaFront.Limits.fetchSessionPartitionsMax), or what `--memory` allows | a session idle for \(ns: MartletKafkaFront.Limits.fetchSessionNanoseconds) is evicted, or the consumer sends full requests
     """,

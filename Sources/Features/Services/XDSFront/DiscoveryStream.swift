@@ -49,7 +49,7 @@ actor DiscoveryStream {
         let login = await StreamLogin(request, on: connection)
         let caller = try await login.caller(by: context.authenticator)
         let holder = caller.metadata.tenancy.holder(of: caller.identity.tenant)
-        let memory = try StreamMemory(in: context.memory, for: holder)
+        let memory = try StreamMemory(in: context, for: holder)
         guard let message = try await memory.nextMessage(of: request) else { return }
         let first = try ClientRequest(decoding: message)
         let stream = try DiscoveryStream(first, of: caller, login, memory, context)
@@ -157,14 +157,21 @@ actor DiscoveryStream {
             if version > caller.metadata.tenancy.version { try await checkAccess() }
             // The update that ends the catch-up wakes the sender again.
             guard revision >= oldest else { continue }
+            guard memory.hasRoomForResponses else {
+                try await Task.sleep(for: XDSServerLimits.roomInterval)
+                changes.continuation.yield()
+                continue
+            }
             let responses = session.takeResponses()
             guard !responses.isEmpty else { continue }
-            try await caller.confirm()
-            for each in responses {
-                context.metrics.noteResponse(each.type)
-                try await response.send(each.message)
-            }
             let byteCount = responses.reduce(0) { $0 + $1.message.count }
+            try await memory.sending(byteCount) { [caller, context] in
+                try await caller.confirm()
+                for each in responses {
+                    context.metrics.noteResponse(each.type)
+                    try await response.send(each.message)
+                }
+            }
             let delay = try await context.onHomeShard {
                 $0.chargeResponses(of: identity, byteCount: byteCount)
             }

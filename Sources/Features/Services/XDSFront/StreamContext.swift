@@ -14,6 +14,9 @@ struct StreamContext: Sendable {
     let issuer: CertificateIssuer
     let metrics: XDSMetrics
     let memory: SharedBudget
+
+    /// The part of `memory` for responses that are being sent.
+    let responses: SharedBudget
     let log: Log
     let homeLoop: any EventLoop
     let front: @Sendable () -> XDSFront

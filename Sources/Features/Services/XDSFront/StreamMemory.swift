@@ -18,16 +18,38 @@ final class StreamMemory: Sendable {
     private static let bytesPerRequestByte = 8
 
     private let budget: SharedBudget
+    private let responses: SharedBudget
     private let holder: BudgetHolder
     private let bytes = Mutex((current: 0, largest: 0))
 
-    init(in budget: SharedBudget, for holder: BudgetHolder) throws {
-        guard budget.reserve(XDSServerLimits.streamBytes, for: holder) else { throw Self.exhausted }
-        self.budget = budget
-        self.holder = holder
+    init(in context: StreamContext, for holder: BudgetHolder) throws {
+        guard context.memory.reserve(XDSServerLimits.streamBytes, for: holder) else {
+            throw Self.exhausted
+        }
+        (budget, responses, self.holder) = (context.memory, context.responses, holder)
     }
 
     deinit { budget.add(-XDSServerLimits.streamBytes - bytes.withLock { $0.largest }, for: holder) }
+
+    var hasRoomForResponses: Bool { responses.available(to: holder) > 0 }
+
+    /// Charges responses and their copy while `send` runs; throws if their client is slow while there is no room.
+    func sending(_ byteCount: Int, _ send: @escaping @Sendable () async throws -> Void) async throws
+    {
+        let leases = [budget, responses].map { BudgetLease(2 * byteCount, of: $0, for: holder) }
+        defer { withExtendedLifetime(leases) {} }
+        try await withThrowingTaskGroup(of: Void.self) { tasks in
+            tasks.addTask { try await send() }
+            tasks.addTask { [self] in
+                repeat {
+                    try await Task.sleep(for: XDSServerLimits.slowReaderInterval)
+                } while hasRoomForResponses
+                throw Self.exhausted
+            }
+            defer { tasks.cancelAll() }
+            try await tasks.next()
+        }
+    }
 
     /// Throws if a large request outgrows the share; small ones, such as acknowledgements, always fit.
     func nextMessage(of request: GRPCRequest) async throws -> ByteSlice? {

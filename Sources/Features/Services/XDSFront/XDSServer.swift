@@ -39,6 +39,7 @@ public final class XDSServer: Sendable {
             issuer: issuer,
             metrics: issuer.metrics,
             memory: memory,
+            responses: SharedBudget(limit: memory.limitMax / 2, partOf: memory),
             log: log,
             homeLoop: homeLoop,
             front: front

@@ -8,6 +8,12 @@ enum XDSServerLimits {
     /// The memory that a stream counts for besides its requests.
     static let streamBytes = 32 << 10
 
+    /// While responses fill a tenant's share, a client must read its own within this time.
+    static let slowReaderInterval = Duration.seconds(5)
+
+    /// How often a stream looks for room in that share.
+    static let roomInterval = Duration.milliseconds(200)
+
     /// A connection is closed when it has had no authenticated stream for one to two of these.
     static let idleInterval = Duration.seconds(30)
 

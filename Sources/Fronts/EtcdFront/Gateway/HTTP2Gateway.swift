@@ -139,10 +139,7 @@ final class HTTP2Gateway {
         front.probes.respond(to: head, from: client) { [self] response in
             probes.remove(stream)
             guard connection.id != nil, http.isOpen(stream) else { return }
-            let fits =
-                response.body.utf8.count <= Limits.http1HeadBytesMax
-                || http.queuedBytes <= Limits.probeBacklogBytesMax
-            respond(fits ? response : HTTP1RequestError.overloaded.response, to: head, on: stream)
+            connection.send(response) { respond($0, to: head, on: stream) }
         }
     }
 

@@ -123,7 +123,7 @@ final class ClientConnection: FlushableSession {
         close()
     }
 
-    private func countQueuedBytes() { charges.setQueuedBytes(transport?.queuedBytes ?? 0) }
+    func countQueuedBytes() { charges.setQueuedBytes(transport?.queuedBytes ?? 0) }
 
     func beginShutdown() { transport?.beginShutdown() }
 

@@ -130,6 +130,12 @@ final class ConnectionCharges {
             && (holder != .unauthenticated || requestBytes > Limits.loginBytes)
     }
 
+    /// Metrics are needed most when responses have filled their budget, so a page may exceed it a little.
+    var hasRoomForPage: Bool {
+        queuedBytes <= Limits.probeBacklogBytesMax
+            && registry.responses.usedBytes < context.budgets.responses.limitMax / 4 * 5
+    }
+
     func setQueuedBytes(_ byteCount: Int) {
         let change = byteCount - queuedBytes
         guard change != 0 else { return }
@@ -163,6 +169,17 @@ final class ConnectionCharges {
         holder = payer
         registry.requests.add(requestBytes, for: holder)
         registry.responses.add(queuedBytes, for: holder)
+    }
+}
+
+extension ClientConnection {
+    /// Has a probe's response sent, or status 429 in place of a large page that there is no room for.
+    func send(_ response: ProbeResponse, with write: (ProbeResponse) -> Void) {
+        let fits = response.body.utf8.count <= Limits.http1HeadBytesMax || charges.hasRoomForPage
+        write(fits ? response : HTTP1RequestError.overloaded.response)
+        // All the requests of one scrape are answered before the next flush.
+        countQueuedBytes()
+        scheduleFlush()
     }
 }
 

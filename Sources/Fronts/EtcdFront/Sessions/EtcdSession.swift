@@ -41,6 +41,9 @@ public final class EtcdSession: ProtocolSession {
     private var phase = Phase.serving
     private var missingPrefaceBytes = EtcdSession.prefaceBytes
 
+    /// The size of the last write, which the channel holds while it is not writable.
+    private var writtenBytes = 0
+
     /// Nil until a request arrives that is not gRPC.
     private var gateway: HTTP2Gateway?
 
@@ -234,7 +237,9 @@ extension EtcdSession: CallTransport {
 
     func isWritable(_ stream: StreamID) -> Bool { http.isWritable(stream) }
 
-    var queuedBytes: Int { http.queuedBytes }
+    var queuedBytes: Int {
+        http.queuedBytes + http.outputCount + (channel?.isWritable == false ? writtenBytes : 0)
+    }
 
     func dropChannel() { channel?.close() }
 
@@ -245,6 +250,7 @@ extension EtcdSession: CallTransport {
         while http.hasOutput, channel.isWritable {
             http.drainOutput { bytes in
                 context.counters.sentBytes &+= UInt64(bytes.count)
+                writtenBytes = bytes.count
                 channel.write(bytes)
             }
             hasWritten = true

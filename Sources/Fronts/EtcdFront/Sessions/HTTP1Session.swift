@@ -205,10 +205,12 @@ public final class HTTP1Session {
     private func respond(to request: HTTP1Request, with response: ProbeResponse) {
         guard case .probing = state else { return }
         let keepsAlive = request.keepsAlive && !request.hasBody
-        channel?.writeHead(of: response, keepsAlive: keepsAlive)
-        let body = request.head.method == "HEAD" ? "" : response.body
-        state = .sending(body, offset: 0, keepsAlive: keepsAlive)
-        connection.scheduleFlush()
+        connection.send(response) { response in
+            channel?.writeHead(of: response, keepsAlive: keepsAlive)
+            let body = request.head.method == "HEAD" ? "" : response.body
+            writtenBytes = body.utf8.count
+            state = .sending(body, offset: 0, keepsAlive: keepsAlive)
+        }
     }
 
     /// Writes as much of a probe's response as the channel takes, and returns false if some is left.
@@ -293,7 +295,10 @@ extension HTTP1Session: CallTransport {
 
     func isWritable(_ stream: StreamID) -> Bool { channel?.isWritable == true }
 
-    var queuedBytes: Int { channel?.isWritable == false ? writtenBytes : 0 }
+    var queuedBytes: Int {
+        if case .sending = state { return writtenBytes }
+        return channel?.isWritable == false ? writtenBytes : 0
+    }
 
     func dropChannel() { channel?.close() }
 

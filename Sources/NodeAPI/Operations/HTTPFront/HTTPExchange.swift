@@ -14,6 +14,7 @@ public final class HTTPExchange: Sendable {
     private let memory: SharedBudget
     private let holder = Mutex(BudgetHolder.unauthenticated)
     private let leases = Mutex<[BudgetLease]>([])
+    private let hasResponse = Atomic(false)
 
     init(on socket: Socket?, memory: SharedBudget) {
         self.socket = socket
@@ -49,14 +50,17 @@ public final class HTTPExchange: Sendable {
     /// Keeps a reservation until the route has returned its response.
     public func keep(_ lease: BudgetLease) { leases.withLock { $0.append(lease) } }
 
-    /// Replaces the request's reservations by one for its response.
+    /// Replaces the request's reservations by one for its response, unless that has been done.
     ///
     /// Returns false, and reserves nothing, if the response `isOptional` and the holder has no room.
     public func reserveResponse(_ byteCount: Int, isOptional: Bool) -> Bool {
+        guard !hasResponse.exchange(true, ordering: .relaxed) else { return true }
         release()
         guard byteCount > HTTPLimits.smallResponseBytes else { return true }
         let holder = holder.withLock { $0 }
-        guard !isOptional || memory.available(to: holder) > 0 else { return false }
+        // Metrics are read without a login, and are needed most when others have filled the budget.
+        let isOnlyPage = holder == .unauthenticated && memory.held(by: holder) == 0
+        guard !isOptional || isOnlyPage || memory.available(to: holder) > 0 else { return false }
         keep(BudgetLease(counted(byteCount), of: memory, for: holder))
         return true
     }
@@ -76,9 +80,10 @@ public final class HTTPExchange: Sendable {
         }.get()
     }
 
-    /// Waits until the socket has taken a response that holds memory, or has closed.
+    /// Waits until the socket has taken a response that holds memory or has filled its buffer, or has closed.
     func waitUntilSent() async {
-        guard let channel = socket?.channel, leases.withLock({ !$0.isEmpty }) else { return }
+        guard let channel = socket?.channel, !channel.isWritable || leases.withLock({ !$0.isEmpty })
+        else { return }
         let sent = channel.eventLoop.flatSubmit { () -> EventLoopFuture<Void> in
             let context = try? channel.pipeline.syncOperations.context(
                 handlerType: ConnectionCloseHandler.self

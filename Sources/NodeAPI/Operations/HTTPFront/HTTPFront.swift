@@ -73,6 +73,11 @@ public final class HTTPFront: Sendable {
     ) throws {
         let pool = usesReserve ? reserve : ordinary
         pool.add(channel, of: .unauthenticated)
+        let unsent = HTTPLimits.unsentBytes
+        try channel.syncOptions?.setOption(
+            .writeBufferWaterMark,
+            value: .init(low: unsent / 2, high: unsent)
+        )
         let pipeline = channel.pipeline.syncOperations
         try pipeline.addHandlers(
             IdleStateHandler(allTimeout: limits.idleTimeout),

@@ -3,7 +3,10 @@ public import NIOCore
 /// The size and time limits of the HTTP port.
 public struct HTTPLimits: Sendable {
     /// A response of up to this size counts as part of its connection instead of against the memory budget.
-    public static let smallResponseBytes = 64 << 10
+    public static let smallResponseBytes = 32 << 10
+
+    /// A connection's next request waits while more bytes than this are unsent.
+    static let unsentBytes = 8 << 10
 
     /// A request with a larger head or body never runs on its shard's event loop.
     static let lightRequestBytes = 2 << 10

@@ -23,6 +23,7 @@ enum Routes {
         services: [any HTTPService]
     ) -> Hummingbird.Router<HTTPContext> {
         let router = Hummingbird.Router(context: HTTPContext.self)
+        router.add(middleware: ResponseBudgetMiddleware())
         router.add(middleware: PlainTextErrorMiddleware())
         for path in HTTPFront.probePaths {
             for method in probeMethods {
@@ -38,6 +39,20 @@ enum Routes {
         }
         for service in services { service.addRoutes(to: router) }
         return router
+    }
+}
+
+/// Reserves memory for every response whose route has not, or withholds it.
+private struct ResponseBudgetMiddleware: RouterMiddleware {
+    func handle(
+        _ request: Request,
+        context: HTTPContext,
+        next: @concurrent (Request, HTTPContext) async throws -> Response
+    ) async throws -> Response {
+        let response = try await next(request, context)
+        let byteCount = request.method == .head ? 0 : response.body.contentLength ?? 0
+        if context.exchange.reserveResponse(byteCount, isOptional: true) { return response }
+        return Response(.tooManyRequests, text: APIError.outOfMemory.message)
     }
 }
 

@@ -12,6 +12,9 @@ public final class GRPCResponse: Sendable {
     /// Clients limit the size of trailers, typically to 8 KiB.
     private static let statusMessageBytesMax = 1_024
 
+    /// A write returns once it is queued, so only in pieces does a long message wait for its client.
+    private static let pieceBytes = 16 << 10
+
     private let outbound: NIOAsyncChannelOutboundWriter<HTTP2Frame.FramePayload>
     private let hasSentHead = Atomic(false)
 
@@ -26,13 +29,19 @@ public final class GRPCResponse: Sendable {
         var data = ByteBuffer()
         data.writeMultipleIntegers(UInt8(0), UInt32(message.count))
         data.writeBytes(message.array)
-        var frames: [HTTP2Frame.FramePayload] = [.data(.init(data: .byteBuffer(data)))]
         if !hasSentHead.exchange(true, ordering: .relaxed) {
-            frames.insert(.headers(.init(headers: Self.head)), at: 0)
+            try await write(.headers(.init(headers: Self.head)))
         }
-        guard (try? await outbound.write(contentsOf: frames)) != nil else {
-            throw CancellationError()
+        while data.readableBytes > 0 {
+            let count = min(data.readableBytes, Self.pieceBytes)
+            let piece = ByteBuffer(bytes: data.readableBytesView.prefix(count))
+            data.moveReaderIndex(forwardBy: count)
+            try await write(.data(.init(data: .byteBuffer(piece))))
         }
+    }
+
+    private func write(_ frame: HTTP2Frame.FramePayload) async throws {
+        guard (try? await outbound.write(frame)) != nil else { throw CancellationError() }
     }
 
     /// Sends the trailers, which also contain the head if the response has no message.

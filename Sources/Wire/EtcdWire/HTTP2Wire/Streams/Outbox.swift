@@ -38,6 +38,11 @@ final class Outbox {
             if offset == chunk.count { dropFirst() }
         }
         bytes -= count
+        // Only waiting bytes are charged, so a few of them must not keep a large chunk.
+        if offset > 0, offset > 2 * (chunks[first].count - offset) {
+            chunks[first] = chunks[first][offset..<chunks[first].count].compacted
+            offset = 0
+        }
     }
 
     private func dropFirst() {
