@@ -332,3 +332,22 @@ def test_tenants_move_with_tls_and_passwords(make_cluster, operator, tmp_path):
         operator.cli("mirror", "promote", *flags, "--yes")
         assert_same(raw(client(acme, protocol=2)), theirs)
         assert secret not in refused.log + mirror.finish() and acme.password not in mirror.log
+
+
+@pytest.mark.long
+@needs_valkey
+def test_a_failed_import_says_whether_keys_were_written(make_cluster, tmp_path):
+    tenants = with_cache(make_cluster(3, secured=True, start=False))
+    tenants.create_tenant("acme")
+    user = tenants.create_user("acme/user")
+    tenants.allow("acme/user", "--operation", "read", "--cache-key", "*")
+    tenants.allow("acme/user", "--operation", "write", "--cache-key", "ok", "--prefix")
+    with server(VALKEY_SERVER, tmp_path) as theirs:
+        theirs.mset({"ok": 1, "no": 2})
+        file = saved(theirs, tmp_path)
+    denied = user.cli("cache", "import", file, role="http-tls", check=False)
+    assert denied.returncode == 77 and "some keys may have been imported" in denied.stderr
+    for node in tenants.cluster.nodes[1:]:
+        node.kill()
+    unavailable = tenants.admin.cli("cache", "import", file, "--dry-run", role="http", check=False)
+    assert unavailable.returncode == 69, unavailable.stderr

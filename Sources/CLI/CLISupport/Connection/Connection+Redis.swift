@@ -15,7 +15,8 @@ extension Connection {
     }
 
     /// `fix` is the advice for a rejected command.
-    package func explain(_ error: RedisError, fix: String) async -> CommandFailure {
+    package func explain(_ error: RedisError, isWriting: Bool, fix: String) async -> CommandFailure
+    {
         switch error.reason {
         case .unreachable(let failures):
             return await ConnectionDiagnosis(connection: self).explain(failures)
@@ -24,9 +25,8 @@ extension Connection {
         case .rejected(let text) where RedisErrorCode(of: text) == .loginRequired:
             return loginRequired
         case .rejected(let text) where RedisErrorCode(of: text) == .clusterDown:
-            // The code does not say whether a write was executed, and a source is only read.
-            let isRead = error.role == "source"
-            return isRead ? unavailable(error.description) : outcomeUnknown(error.description)
+            // The code does not say whether a write was executed.
+            return isWriting ? outcomeUnknown(error.description) : unavailable(error.description)
         case .rejected(let text):
             return CommandFailure(
                 RedisErrorCode(of: text) == .permissionDenied ? .denied : .failure,

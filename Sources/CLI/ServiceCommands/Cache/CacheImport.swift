@@ -34,8 +34,9 @@ struct CacheImport: AsyncParsableCommand {
         }
         let connection = try Connection(shared.settings(for: .redis, endpoints: endpoints))
         try await connection.locate()
-        var fix =
-            "nothing was changed; use another copy of the file, or correct the keys in Redis and save it again"
+        var isWriting = false
+        let repeating =
+            "some keys may have been imported: correct that, and repeat with --skip-existing"
         do {
             let job: RDBImport = try await Progress.during("checking \(file)") {
                 try await RDBImport(
@@ -47,7 +48,7 @@ struct CacheImport: AsyncParsableCommand {
             var kept: Int = skipExisting ? job.existingCount : 0
             var imported: Int = job.keyCount - kept
             if try confirmation.approve(plan) {
-                fix = "correct that, and repeat the import with --skip-existing"
+                isWriting = true
                 let replaces: Bool =
                     !skipExisting && confirmation.acceptedRisks.contains(RDBImport.overwriteRisk)
                 (imported, kept) = try await Progress.during("importing \(job.keyCount) keys") {
@@ -66,15 +67,21 @@ struct CacheImport: AsyncParsableCommand {
             if case .rejected(let text) = error.reason,
                 RedisErrorCode(of: text) == .permissionDenied
             {
-                throw connection.denied(error.description, cause: "no ACL allows the import")
+                let cause = "no ACL allows the import" + (isWriting ? "; \(repeating)" : "")
+                throw connection.denied(error.description, cause: cause)
             }
             throw await connection.explain(
                 error,
-                fix: "correct that, and repeat the import with --skip-existing"
+                isWriting: isWriting,
+                fix: isWriting ? repeating : "nothing was changed; correct that, and try again"
             )
         } catch let error
             where error is RDBSnapshot.Rejection || error is MirrorError || error is FileError
         {
+            let fix =
+                isWriting
+                ? repeating
+                : "nothing was changed; use another copy of the file, or correct the keys in Redis and save it again"
             throw CommandFailure(failure: "cannot import \(file)", cause: "\(error)", fix: fix)
         }
     }

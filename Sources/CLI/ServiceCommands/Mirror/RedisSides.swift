@@ -120,6 +120,7 @@ struct RedisSides: Sendable {
             Output.warn("\(failure): \(error)")
             throw await (error.role == "source" ? source ?? target : target).explain(
                 error,
+                isWriting: error.role != "source",
                 fix: fix
             )
         } catch let error as RDBSnapshot.Rejection {
