@@ -69,7 +69,7 @@ extension LossPlan {
         let count = changes.count(where: \.isDestructive)
         self.init("make \(Count.of(count, "destructive change"))")
         for change in changes {
-            let subject = "\(change.kind) \(change.path)"
+            let subject = "\(change.kind.rawValue) \(change.path)"
             let risks = change.risks ?? []
             if change.action == .delete {
                 let hasData = [.topic, .keyspace].contains(change.kind)

@@ -127,6 +127,15 @@ def test_a_pruned_user_keeps_the_rules_that_the_file_has(tenants, martlet):
     assert martlet("diff", kept + "users: []\n", "--prune", account=admin) == "no changes\n"
 
 
+def test_the_callers_own_password_is_changed_last(tenants, martlet):
+    admin = tenants.create_tenant("rotated")
+    text = "users: [{name: admin, password-env: NEW}]\ntopics: [{name: late}]\n"
+    martlet("apply", text, account=admin, env={"NEW": "another-password"})
+    tenants.sync()
+    renewed = Account(tenants.cluster, admin.login, "another-password")
+    assert martlet("diff", text, account=renewed, env={"NEW": "another-password"}) == "no changes\n"
+
+
 def test_the_requested_number_of_replicas_is_compared(tenants, martlet):
     admin = tenants.create_tenant("counted")
     for fields in "replicas: 2", "settings: {replication.factor: auto}", "settings: {replication.factor: 2}":

@@ -35,11 +35,13 @@ struct ChangeReport {
 
     private static func title(of change: Change) -> String {
         let mark = change.action == .create ? "+" : change.action == .update ? "~" : "-"
-        return "\(mark) \(change.kind) \(change.path)"
+        return "\(mark) \(change.kind.rawValue) \(change.path)"
     }
 
     private static func line(_ field: Change.Field) -> String {
-        "    \(field.name): " + (field.from.map { "\($0) -> " } ?? "") + (field.to ?? "(not set)")
+        let text = { (value: String) in value.isEmpty ? "(not set)" : value }
+        return "    \(field.name): " + (field.from.map { "\(text($0)) -> " } ?? "")
+            + text(field.to ?? "")
     }
 
     private static func value(_ change: Change) -> OutputValue {

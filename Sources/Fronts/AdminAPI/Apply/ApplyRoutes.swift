@@ -46,27 +46,28 @@ enum ApplyRoutes {
             }
             var plan = LossPlan(applying: changes, try await caller.recoverability())
             if try Consent(dryRun: body.dryRun, accept: body.accept).approve(&plan) {
-                try await apply(plans, count: changes.count)
+                try await apply(plans)
             }
             return try .json(ApplyResponse(changes: changes, planId: planID, plan: plan))
         }
     }
 
     private static func apply(
-        _ plans: [(tenant: ManagedTenant, changes: [PlannedChange])],
-        count: Int
+        _ plans: [(tenant: ManagedTenant, changes: [PlannedChange])]
     ) async throws {
-        var done = 0
-        for (tenant, changes) in plans {
-            for planned in changes {
-                do {
-                    try await tenant.apply(planned)
-                } catch {
-                    var failure = APIError(error, in: planned.change)
-                    failure.message += " (\(done) of \(count) changes were applied before it)"
-                    throw failure
-                }
-                done += 1
+        let all = plans.flatMap { tenant, changes in changes.map { (tenant: tenant, planned: $0) } }
+        let steps =
+            all.filter { !$0.tenant.endsLogin($0.planned) }
+            + all.filter { $0.tenant.endsLogin($0.planned) }
+        for (done, step) in steps.enumerated() {
+            do {
+                try await step.tenant.apply(step.planned)
+            } catch {
+                var failure = APIError(error, in: step.planned.change)
+                failure.message += " (\(done) of \(steps.count) changes were applied before it)"
+                // A client takes 401 for a login that failed before anything was done.
+                if done > 0, failure.code == .unauthenticated { failure.code = .conflict }
+                throw failure
             }
         }
     }

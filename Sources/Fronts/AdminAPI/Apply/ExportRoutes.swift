@@ -59,7 +59,7 @@ enum ExportRoutes {
         let incomplete = APIError(
             .conflict,
             "cannot export all of tenant \(name): its ACLs hide a topic or keyspace from this "
-                + "caller, or it has just changed; retry as one of its admins"
+                + "caller, or it has just changed; retry as an admin whom no deny rule restricts"
         )
         guard let record = image.tenancy[name: name] else { throw incomplete }
         let topics = image.topics(of: record).filter { !SystemTopic.isReserved($0.name) }

@@ -229,6 +229,12 @@ struct ManagedTenant {
         )
     }
 
+    /// Whether it sets the caller's own password, after which the caller can change nothing more.
+    func endsLogin(_ planned: PlannedChange) -> Bool {
+        guard case .setPassword = planned.operation else { return false }
+        return prefix.isEmpty && planned.change.name == caller.identity.user
+    }
+
     func apply(_ planned: PlannedChange) async throws {
         switch planned.operation {
         case .setCachePrefix(let wanted): try await changePrefix(to: wanted, as: planned)
