@@ -50,7 +50,11 @@ ROWS = [
     ("linearizable read", "keys", called("get", 0.1)),
     ("linearizable read, TLS", "keys-tls", called("get")),
     ("lease renewal", "leases", called("renew")),
-    ("put at 2,000/s", "paced", [Figure("cpu", "CPU-µs", 1 / 3), Figure("written", "bytes written per node")]),
+    (
+        "put at 2,000/s",
+        "paced",
+        [Figure("cpu", "CPU-µs", 1 / 3), Figure("written", "bytes written per node")],
+    ),
     ("put at 2,000/s: latency", "paced", [Figure("p50", "ms p50", 0.5), Figure("p99", "ms p99")]),
     ("put p50 beside a producer, against alone", "beside", [Figure("ratio", "times", limit=1.3)]),
     ("large keyspace: put", "large", [*called("put"), Figure("put_written", "bytes written")]),

@@ -237,6 +237,9 @@ extension Limits {
     /// A connection with fewer unread bytes gets its replies even if the response budget is used up.
     static let promptClientBytes = 64 << 10
 
+    /// What a connection may have unread when all else is refused, and the size of a small event.
+    static let smallOutputBytes = 16 << 10
+
     /// The unread bytes at which a connection's streams pause: half of what HTTP/2 queues.
     static let pacedBytesMax = 128 << 20
 

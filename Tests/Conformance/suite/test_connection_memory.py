@@ -21,6 +21,7 @@ from exhaust_ports import (
     open_share_session,
     settled,
     string,
+    watch_request,
 )
 from harness import create_topic, rpc, wait_until, xds
 from harness.cache import RawConnection, client, with_cache
@@ -32,7 +33,7 @@ from test_key_memory import MIB
 from test_memory_pools import MARGIN, REFUSALS, peak_mib, pool_mib
 
 pytestmark = pytest.mark.long
-LOCK = "/v3lockpb.Lock/Lock"
+LOCK, RANGE = "/v3lockpb.Lock/Lock", "/etcdserverpb.KV/Range"
 FETCH, JOIN_GROUP, SASL_HANDSHAKE, SASL_AUTHENTICATE = 1, 11, 17, 36
 HEADERS, CONTINUATION, END_HEADERS = 1, 9, 4
 
@@ -192,7 +193,7 @@ def unread_http2_pages(node, stack, window):
 def unread_values(node, stack, window):
     caller = etcd(node, stack, window)
     for _ in range(10):
-        caller.call("/etcdserverpb.KV/Range", rpc.RangeRequest(key=b"large").SerializeToString(), end=True)
+        caller.call(RANGE, rpc.RangeRequest(key=b"large").SerializeToString(), end=True)
     caller.socket.sendall(caller.http.data_to_send())
 
 
@@ -223,6 +224,71 @@ def test_unread_responses_keep_little(make_cluster, name):
         time.sleep(5)
         assert peak_mib(node) <= 128 * MARGIN
     wait_until(lambda: node.metric("process_cpu_seconds_total"), "a scrape", ignore=(OSError, KeyError))
+
+
+@pytest.mark.parametrize("size, window", [(MIB, 1 << 30), (250_000, 100), (60_000, 100)])
+def test_a_burst_of_unread_gets_keeps_little(make_cluster, size, window):
+    cluster = start(make_cluster)
+    cluster.etcd().put(b"key", os.urandom(size))
+    with ExitStack() as stack:
+        callers = [etcd(cluster.nodes[0], stack, window) for _ in range(1_900)]
+        for caller in callers:
+            for _ in range(2):
+                caller.call(RANGE, rpc.RangeRequest(key=b"key").SerializeToString(), end=True)
+        for caller, data in [(caller, caller.http.data_to_send()) for caller in callers]:
+            caller.socket.sendall(data)
+        time.sleep(3)
+        assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
+
+
+def test_unread_gets_over_tls_keep_little(make_cluster):
+    site = start_secured(make_cluster)
+    site.admin.etcd().put(b"key", os.urandom(MIB))
+    address = site.cluster.host, site.admin.port("etcd")
+    with ExitStack() as stack:
+        tls = site.admin.ssl_context()
+        callers = [
+            stack.enter_context(closing(PausedClient(*address, tls, window=1 << 30))) for _ in range(640)
+        ]
+        for caller in callers:
+            for _ in range(10):
+                caller.call(RANGE, rpc.RangeRequest(key=b"key").SerializeToString(), end=True)
+            with suppress(OSError):
+                caller.socket.sendall(caller.http.data_to_send())
+        time.sleep(8)
+        assert peak_mib(site.cluster.nodes[0]) <= 128 * MARGIN
+
+
+def test_stalled_watchers_leave_room_for_reads_and_small_events(make_cluster):
+    cluster, requests = start(make_cluster), queue.SimpleQueue()
+    node, healthy = cluster.nodes[0], cluster.etcd()
+    healthy.put(b"read", bytes(MIB // 2))
+    with ExitStack() as stack:
+        for _ in range(300):
+            etcd(node, stack).watch(b"large", 1)
+        requests.put(watch_request(b"small"))
+        stack.callback(requests.put, None)
+        # The stalled ones would need over a minute to be disconnected.
+        events = healthy.watch.Watch(iter(requests.get, None), timeout=30)
+        assert next(events).created
+        healthy.put(b"large", bytes(MIB))
+        for number in range(3):
+            healthy.put(b"small", b"%d" % number)
+            assert [event.kv.value for event in next(events).events] == [b"%d" % number]
+        assert healthy.kv.Range(rpc.RangeRequest(key=b"read"), timeout=20).kvs[0].value == bytes(MIB // 2)
+
+
+def test_stalled_scrapers_are_disconnected(make_cluster):
+    cluster = start(make_cluster)
+    node = cluster.nodes[0]
+    create_topic(cluster, "t" * 200, partitions=250)
+    with ExitStack() as stack:
+        for _ in range(20):
+            UNREAD["metrics"](node, stack)
+        time.sleep(2)
+        wait_until(
+            lambda: node.metric("process_cpu_seconds_total"), "a scrape", 40, ignore=(OSError, KeyError)
+        )
 
 
 def test_unread_xds_responses_keep_little(make_cluster):

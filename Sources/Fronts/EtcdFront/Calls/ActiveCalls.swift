@@ -141,9 +141,9 @@ final class ActiveCalls {
     var onRelease: (Call) -> Void = { _ in }
 
     let pacer: ResponsePacer
-    private let workerGate = JobGate(limit: Limits.sharedJobsMax)
 
-    /// Each job holds the values that it has read until the shard takes them.
+    /// Each job holds the values that it has read or encoded until the shard takes them.
+    private let workerGate = JobGate(limit: Limits.sharedJobsMax, limitsSoleTenant: true)
     private let readerGate = JobGate(limit: Limits.sharedJobsMax, limitsSoleTenant: true)
     private let connections: ConnectionRegistry
     private var entries = SlotTable<Entry>()
@@ -263,13 +263,26 @@ final class ActiveCalls {
     private func client(of call: Call) -> ResponsePacer.Client? {
         guard let unread = entries[call.id]?.origin.unread else { return nil }
         let isLink = if case .serving = call.role { true } else { false }
-        return ResponsePacer.Client(unread: unread, holder: call.holder, isLink: isLink)
+        return .init(
+            unread: unread,
+            holder: call.holder,
+            isLink: isLink,
+            isWatch: call.method == .watch
+        )
+    }
+
+    func takesSmallEvent(_ call: Call) -> Bool {
+        isWindowOpen(call) && client(of: call).map(pacer.admitsSmallEvent) == true
+    }
+
+    /// Whether output that cannot wait would be queued.
+    func admits(_ byteCount: Int, for call: Call) -> Bool {
+        client(of: call).map { pacer.admits(byteCount, for: $0) } == true
     }
 
     /// Returns whether output may be queued; a client that has exhausted the budget loses the call.
-    private func requireRoom(_ call: Call) -> Bool {
-        guard let client = client(of: call) else { return false }
-        if pacer.admits(client) { return true }
+    private func requireRoom(_ call: Call, for byteCount: Int) -> Bool {
+        if admits(byteCount, for: call) { return true }
         end(call, ErrorMapping.clientTooSlow)
         return false
     }
@@ -286,8 +299,9 @@ final class ActiveCalls {
 
     /// Ends a unary call with its response, which is encoded straight into a local session's output.
     func reply(_ call: Call, _ response: some WireMessage) {
-        guard requireRoom(call) else { return }
-        meter(call, response.encodedLength)
+        let length = response.encodedLength
+        guard requireRoom(call, for: call.isDirect ? 0 : length) else { return }
+        meter(call, length)
         let isChange = auditor.end(call, hasSucceeded: true)
         guard let origin = remove(call.id, .ok) else { return }
         guard isChange else { return deliver(response, to: origin, isDirect: call.isDirect) }
@@ -327,8 +341,9 @@ final class ActiveCalls {
         then tail: ByteSlice = .empty,
         isPaced: Bool = false
     ) {
-        guard isPaced || requireRoom(call) else { return }
-        meter(call, response.encodedLength + tail.count)
+        let length = response.encodedLength + tail.count
+        guard isPaced || requireRoom(call, for: length) else { return }
+        meter(call, length)
         switch entries[call.id]?.origin {
         case let origin? where call.isDirect:
             precondition(tail.isEmpty, "a direct call takes whole responses")
@@ -359,7 +374,7 @@ final class ActiveCalls {
 
     /// Passes on the output of a call that executes on another node.
     func relay(_ output: CallOutput, of call: Call) {
-        guard output.cost == 0 || requireRoom(call) else { return }
+        guard output.cost == 0 || requireRoom(call, for: output.cost) else { return }
         if output.isLast {
             let code: GRPCStatusCode =
                 if case .end(let status) = output { status.code } else { .ok }

@@ -248,7 +248,8 @@ final class WatchHandler: CallHandler {
         var skipsPacing = response.events.isEmpty
         // A link's backlog says nothing about this client, and must not end its call.
         if skipsPacing, case .serving = call.role { skipsPacing = !calls.hasBacklog(call) }
-        if streams[call.id]?.held.isEmpty == true, skipsPacing || calls.isWritable(call),
+        if streams[call.id]?.held.isEmpty == true,
+            skipsPacing || calls.isWritable(call) || large == nil && mayGoAhead(response, to: call),
             !deferIfBehind(response, to: call)
         {
             if let large {
@@ -257,7 +258,7 @@ final class WatchHandler: CallHandler {
                 return resume(call)
             }
             transmit(response, to: call)
-            if calls.isWritable(call) { return }
+            if calls.isWritable(call) || calls.takesSmallEvent(call) { return }
         } else {
             var lease: BudgetLease?
             if response.events.isEmpty || loadedBytes > 0 {
@@ -274,6 +275,11 @@ final class WatchHandler: CallHandler {
             )
         }
         setWritable(call, false)
+    }
+
+    private func mayGoAhead(_ response: WatchResponse, to call: Call) -> Bool {
+        calls.takesSmallEvent(call)
+            && sharedEvents.length(of: response.events) <= Limits.smallOutputBytes
     }
 
     /// Returns true if the response must be held until current metadata can authorize it.

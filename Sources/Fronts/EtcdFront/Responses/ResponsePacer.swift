@@ -6,13 +6,16 @@ internal import MartletNodeRuntime
 ///
 /// Watches and large responses pause once their client has as many bytes unread as its tenant has left, so
 /// one client cannot take the whole share. They also leave a sixteenth of the budget to replies, which cannot
-/// pause.
+/// pause, and watches leave a quarter of the share to reads and small events.
 final class ResponsePacer {
     /// A connection, or a link from another node, with the holder of its call.
     struct Client: Hashable {
         let unread: UnreadBytes
         let holder: BudgetHolder
         let isLink: Bool
+
+        /// Whether the output may be a watch's large events.
+        var isWatch: Bool
     }
 
     /// Continues a call that had to wait.
@@ -29,9 +32,21 @@ final class ResponsePacer {
     init(_ registry: ConnectionRegistry) { self.registry = registry }
 
     /// Whether output that cannot wait may be queued; if not, its call must end.
-    func admits(_ client: Client) -> Bool {
-        client.unread.count < Limits.promptClientBytes
-            || registry.responses.available(to: client.holder) > 0
+    func admits(_ byteCount: Int, for client: Client) -> Bool {
+        let (unread, limit) = (client.unread.count, registry.responseBytesMax)
+        let isPrompt = unread < Limits.promptClientBytes
+        if isPrompt, registry.responses.usedBytes < limit { return true }
+        let available = registry.responses.available(to: client.holder)
+        // Many clients that each leave one reply unread would exceed any budget.
+        return available > 0
+            || (available > -limit ? isPrompt : unread + byteCount <= Limits.smallOutputBytes)
+    }
+
+    /// Whether a small event may go ahead of the large ones that wait.
+    func admitsSmallEvent(for client: Client) -> Bool {
+        var reader = client
+        reader.isWatch = false
+        return client.unread.count < Limits.smallOutputBytes && hasRoom(for: reader)
     }
 
     /// Whether the call may produce more output; if not, it is resumed when it may.
@@ -80,9 +95,19 @@ final class ResponsePacer {
         return !served.isEmpty
     }
 
+    /// Whether the holder's watches pause or are about to, so that its stalled clients must make room.
+    func isShort(for holder: BudgetHolder) -> Bool {
+        room(for: holder, isWatch: true) <= registry.responses.limitBytes / 16
+    }
+
+    private func room(for holder: BudgetHolder, isWatch: Bool) -> Int {
+        let available = registry.responses.available(to: holder)
+        let forReads = isWatch ? max(0, available + registry.responses.held(by: holder)) / 4 : 0
+        return available - registry.responses.limitBytes / 16 - forReads
+    }
+
     private func hasRoom(for client: Client) -> Bool {
-        let room =
-            registry.responses.available(to: client.holder) - registry.responses.limitBytes / 16
+        let room = room(for: client.holder, isWatch: client.isWatch)
         // What a link has queued still arrives after its origin has paused the calls, so it must be little.
         let linkBytes = max(ReliableStream.windowBytes, registry.responses.limitBytes / 32)
         return client.unread.count < min(room, client.isLink ? linkBytes : Limits.pacedBytesMax)

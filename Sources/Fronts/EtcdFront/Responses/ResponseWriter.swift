@@ -77,7 +77,9 @@ final class ResponseWriter {
         in machine: KeyspaceMachine
     ) {
         let length = response.encodedLength
-        guard length > Limits.streamBacklogBytes else { return calls.reply(call, response) }
+        guard length > Limits.streamBacklogBytes || mustWait(call, toSend: length) else {
+            return calls.reply(call, response)
+        }
         if let status = Self.sizeError(length) { return calls.fail(call, status) }
         if call.isDirect { return calls.reply(call, response) }
         // The cache may evict the values while the response waits.
@@ -86,6 +88,11 @@ final class ResponseWriter {
         }
         let latest = latest(machine, isWhole: false, isShort: true)
         run(call, RangeJob(request: request, latest: latest, isShort: true, allowsPage: false))
+    }
+
+    /// Whether a range had better wait for room than be refused; waiting costs more than a small one takes.
+    private func mustWait(_ call: Call, toSend length: Int) -> Bool {
+        length > Limits.smallOutputBytes && !call.isDirect && !calls.admits(length, for: call)
     }
 
     /// Replies with a message that is rarely large; if it is, a worker encodes it.
@@ -202,14 +209,14 @@ final class ResponseWriter {
         } then: { [unowned self] result in
             guard mayStillRead(call) else { return }
             switch result {
-            case .whole(let response):
+            case .whole(let response) where !mustWait(call, toSend: response.encodedLength):
                 if let status = Self.sizeError(response.encodedLength) {
                     return calls.fail(call, status)
                 }
                 calls.reply(call, response)
             case .page(let encoded) where holdSpare(encoded.count, for: call):
                 begin(call, LargeResponse(encoded: encoded))
-            case .page:
+            case .page, .whole:
                 var job = job
                 job.allowsPage = false
                 run(call, job, as: .continuation)

@@ -133,7 +133,7 @@ final class ConnectionCharges {
     /// Metrics are needed most when responses have filled their budget, so a page may exceed it a little.
     var hasRoomForPage: Bool {
         queuedBytes <= Limits.probeBacklogBytesMax
-            && registry.responses.usedBytes < context.budgets.responses.limitMax / 4 * 5
+            && registry.responses.usedBytes < registry.responseBytesMax / 4 * 5
     }
 
     func setQueuedBytes(_ byteCount: Int) {

@@ -37,6 +37,9 @@ final class ConnectionRegistry {
     /// The bytes of incomplete requests on this shard.
     var requestBytes: Int { requests.localBytes }
 
+    /// The limit of `responses` while nothing else needs the memory.
+    var responseBytesMax: Int { budgets.responses.limitMax }
+
     /// Adds a connection; nil if the node has too many of its kind.
     func insert(_ connection: ClientConnection) -> ConnectionID? {
         guard budget(of: connection).reserve(for: .soleTenant) else { return nil }
@@ -109,7 +112,7 @@ final class ConnectionRegistry {
             if connection.charges.isStalled { stalled.append(connection) }
         }
         for connection in stalled.sorted(by: { $0.charges.queuedBytes > $1.charges.queuedBytes })
-        where responses.available(to: connection.charges.holder) <= responses.limitBytes / 8 {
+        where pacer.isShort(for: connection.charges.holder) {
             connection.evict()
         }
     }

@@ -15,6 +15,7 @@ public final class HTTPExchange: Sendable {
     private let holder = Mutex(BudgetHolder.unauthenticated)
     private let leases = Mutex<[BudgetLease]>([])
     private let hasResponse = Atomic(false)
+    private let slowReaderCheck = Mutex<RepeatedTask?>(nil)
 
     init(on socket: Socket?, memory: SharedBudget) {
         self.socket = socket
@@ -62,7 +63,18 @@ public final class HTTPExchange: Sendable {
         let isOnlyPage = holder == .unauthenticated && memory.held(by: holder) == 0
         guard !isOptional || isOnlyPage || memory.available(to: holder) > 0 else { return false }
         keep(BudgetLease(counted(byteCount), of: memory, for: holder))
+        closeIfSlow(whileShortFor: holder)
         return true
+    }
+
+    private func closeIfSlow(whileShortFor holder: BudgetHolder) {
+        guard let channel = socket?.channel else { return }
+        let (loop, interval) = (channel.eventLoop, HTTPLimits.slowReaderTimeout)
+        let check = loop.scheduleRepeatedTask(initialDelay: interval, delay: interval) {
+            [memory] _ in
+            if memory.available(to: holder) <= 0 { channel.close(promise: nil) }
+        }
+        slowReaderCheck.withLock { $0 = check }
     }
 
     /// Returns when the client has closed its side of the connection, and throws when the task is cancelled.
@@ -94,7 +106,10 @@ public final class HTTPExchange: Sendable {
         try? await sent.get()
     }
 
-    func release() { leases.withLock { $0 = [] } }
+    func release() {
+        leases.withLock { $0 = [] }
+        slowReaderCheck.withLock { $0.take() }?.cancel()
+    }
 
     /// On a small node the largest request must neither be impossible nor leave other tenants no room.
     private func counted(_ byteCount: Int) -> Int { min(byteCount, memory.limit / 3) }

@@ -8,6 +8,9 @@ public struct HTTPLimits: Sendable {
     /// A connection's next request waits while more bytes than this are unsent.
     static let unsentBytes = 8 << 10
 
+    /// While a share of the memory budget is used up, its clients must read a response within this time.
+    static let slowReaderTimeout = TimeAmount.seconds(5)
+
     /// A request with a larger head or body never runs on its shard's event loop.
     static let lightRequestBytes = 2 << 10
 
