@@ -237,7 +237,7 @@ extension Limits {
     /// A connection with fewer unread bytes gets its replies even if the response budget is used up.
     static let promptClientBytes = 64 << 10
 
-    /// What a connection may have unread when all else is refused, and the size of a small event.
+    /// A reply or an event of up to this size does not wait behind larger ones.
     static let smallOutputBytes = 16 << 10
 
     /// The unread bytes at which a connection's streams pause: half of what HTTP/2 queues.

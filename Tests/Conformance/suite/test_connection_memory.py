@@ -241,6 +241,38 @@ def test_a_burst_of_unread_gets_keeps_little(make_cluster, size, window):
         assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
 
 
+def test_a_burst_of_unread_gateway_gets_keeps_little(make_cluster):
+    cluster, body = start(make_cluster), b'{"key":"a2V5"}'
+    cluster.etcd().put(b"key", os.urandom(500_000))
+    request = b"POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s" % (
+        len(body),
+        body,
+    )
+    with ExitStack() as stack:
+        readers = [stack.enter_context(socket.socket()) for _ in range(1_900)]
+        for reader in readers:
+            reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2_048)
+            reader.connect((cluster.host, cluster.nodes[0].ports["etcd"]))
+        for reader in readers:
+            reader.sendall(request * 8)
+        time.sleep(5)
+        assert peak_mib(cluster.nodes[0]) <= 128 * MARGIN
+
+
+def test_a_write_beside_unread_gets_returns_its_former_value(make_cluster):
+    cluster = start(make_cluster)
+    healthy, former = cluster.etcd(), os.urandom(20_000)
+    healthy.put(b"key", os.urandom(250_000))
+    healthy.put(b"own", former)
+    with ExitStack() as stack:
+        for _ in range(200):
+            caller = etcd(cluster.nodes[0], stack)
+            caller.call(RANGE, rpc.RangeRequest(key=b"key").SerializeToString(), end=True)
+            caller.sync()
+        deletion = rpc.DeleteRangeRequest(key=b"own", prev_kv=True)
+        assert healthy.kv.DeleteRange(deletion, timeout=90).prev_kvs[0].value == former
+
+
 def test_unread_gets_over_tls_keep_little(make_cluster):
     site = start_secured(make_cluster)
     site.admin.etcd().put(b"key", os.urandom(MIB))

@@ -158,7 +158,7 @@ let limitTables: [String: String] = [
     """,
     "cache": """
     value or list element | \(bytes: MartletCacheStore.Store.valueBytesMax)
-    request | \(bytes: MartletCacheFront.Limits.requestBytes) and \(n: MartletFormats.RequestParser.argumentsMax) arguments; \(bytes: MartletCacheFront.Limits.anonymousRequestBytes) before a required login
+    request | \(bytes: MartletCacheFront.Limits.requestBytes) and \(n: MartletFormats.RequestParser.argumentsMax) arguments; \(bytes: MartletCacheFront.Limits.anonymousRequestBytes) for `AUTH`, and before a required login
     reply | \(bytes: MartletCacheStore.Batch.replyBytesMax)
     transaction | \(n: MartletCacheFront.Limits.transactionOperations) operations, \(bytes: MartletCacheFront.Limits.transactionBytes) and \(n: MartletCacheFront.Limits.watchedKeys) watched keys
     bytes that a transaction pads, searches or returns on a node | \(bytes: MartletCacheStore.Batch.workBytesMax); its later reads fail, and its writes are applied

@@ -232,7 +232,8 @@ struct ManagedTenant {
     /// Whether it sets the caller's own password, after which the caller can change nothing more.
     func endsLogin(_ planned: PlannedChange) -> Bool {
         guard case .setPassword = planned.operation else { return false }
-        return prefix.isEmpty && planned.change.name == caller.identity.user
+        return prefix.isEmpty
+            && ExactName(planned.change.name) == caller.identity.user.map(ExactName.init)
     }
 
     func apply(_ planned: PlannedChange) async throws {

@@ -275,14 +275,14 @@ final class ActiveCalls {
         isWindowOpen(call) && client(of: call).map(pacer.admitsSmallEvent) == true
     }
 
-    /// Whether output that cannot wait would be queued.
-    func admits(_ byteCount: Int, for call: Call) -> Bool {
-        client(of: call).map { pacer.admits(byteCount, for: $0) } == true
+    func takesWholeReply(_ call: Call) -> Bool {
+        client(of: call).map(pacer.admitsWholeReply) == true
     }
 
     /// Returns whether output may be queued; a client that has exhausted the budget loses the call.
-    private func requireRoom(_ call: Call, for byteCount: Int) -> Bool {
-        if admits(byteCount, for: call) { return true }
+    private func requireRoom(_ call: Call) -> Bool {
+        guard let client = client(of: call) else { return false }
+        if pacer.admits(client) { return true }
         end(call, ErrorMapping.clientTooSlow)
         return false
     }
@@ -299,9 +299,8 @@ final class ActiveCalls {
 
     /// Ends a unary call with its response, which is encoded straight into a local session's output.
     func reply(_ call: Call, _ response: some WireMessage) {
-        let length = response.encodedLength
-        guard requireRoom(call, for: call.isDirect ? 0 : length) else { return }
-        meter(call, length)
+        guard requireRoom(call) else { return }
+        meter(call, response.encodedLength)
         let isChange = auditor.end(call, hasSucceeded: true)
         guard let origin = remove(call.id, .ok) else { return }
         guard isChange else { return deliver(response, to: origin, isDirect: call.isDirect) }
@@ -341,9 +340,8 @@ final class ActiveCalls {
         then tail: ByteSlice = .empty,
         isPaced: Bool = false
     ) {
-        let length = response.encodedLength + tail.count
-        guard isPaced || requireRoom(call, for: length) else { return }
-        meter(call, length)
+        guard isPaced || requireRoom(call) else { return }
+        meter(call, response.encodedLength + tail.count)
         switch entries[call.id]?.origin {
         case let origin? where call.isDirect:
             precondition(tail.isEmpty, "a direct call takes whole responses")
@@ -374,7 +372,7 @@ final class ActiveCalls {
 
     /// Passes on the output of a call that executes on another node.
     func relay(_ output: CallOutput, of call: Call) {
-        guard output.cost == 0 || requireRoom(call, for: output.cost) else { return }
+        guard output.cost == 0 || requireRoom(call) else { return }
         if output.isLast {
             let code: GRPCStatusCode =
                 if case .end(let status) = output { status.code } else { .ok }

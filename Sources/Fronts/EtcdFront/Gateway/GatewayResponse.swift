@@ -89,6 +89,7 @@ final class GatewayResponse {
             return channel.writeEnd()
         }
         let body = status.code == .ok && !text.isEmpty ? text : Self.json(status)
+        text = []
         let response = ProbeResponse(
             status: status.code.httpStatus,
             contentType: .json,

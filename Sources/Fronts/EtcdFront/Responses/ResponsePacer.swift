@@ -32,14 +32,15 @@ final class ResponsePacer {
     init(_ registry: ConnectionRegistry) { self.registry = registry }
 
     /// Whether output that cannot wait may be queued; if not, its call must end.
-    func admits(_ byteCount: Int, for client: Client) -> Bool {
-        let (unread, limit) = (client.unread.count, registry.responseBytesMax)
-        let isPrompt = unread < Limits.promptClientBytes
-        if isPrompt, registry.responses.usedBytes < limit { return true }
-        let available = registry.responses.available(to: client.holder)
-        // Many clients that each leave one reply unread would exceed any budget.
-        return available > 0
-            || (available > -limit ? isPrompt : unread + byteCount <= Limits.smallOutputBytes)
+    func admits(_ client: Client) -> Bool {
+        client.unread.count < Limits.promptClientBytes
+            || registry.responses.available(to: client.holder) > 0
+    }
+
+    /// Whether a reply may be queued whole; many clients that each leave one unread would exceed any budget.
+    func admitsWholeReply(for client: Client) -> Bool {
+        admits(client)
+            && registry.responses.available(to: client.holder) > -registry.responseBytesMax / 2
     }
 
     /// Whether a small event may go ahead of the large ones that wait.

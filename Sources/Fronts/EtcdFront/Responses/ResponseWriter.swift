@@ -77,9 +77,7 @@ final class ResponseWriter {
         in machine: KeyspaceMachine
     ) {
         let length = response.encodedLength
-        guard length > Limits.streamBacklogBytes || mustWait(call, toSend: length) else {
-            return calls.reply(call, response)
-        }
+        guard isPaced(length, for: call) else { return calls.reply(call, response) }
         if let status = Self.sizeError(length) { return calls.fail(call, status) }
         if call.isDirect { return calls.reply(call, response) }
         // The cache may evict the values while the response waits.
@@ -90,9 +88,10 @@ final class ResponseWriter {
         run(call, RangeJob(request: request, latest: latest, isShort: true, allowsPage: false))
     }
 
-    /// Whether a range had better wait for room than be refused; waiting costs more than a small one takes.
-    private func mustWait(_ call: Call, toSend length: Int) -> Bool {
-        length > Limits.smallOutputBytes && !call.isDirect && !calls.admits(length, for: call)
+    /// Whether a reply goes out in pieces, as there is room; a small one would take more memory to wait.
+    private func isPaced(_ length: Int, for call: Call) -> Bool {
+        length > Limits.streamBacklogBytes
+            || length > Limits.smallOutputBytes && !calls.takesWholeReply(call)
     }
 
     /// Replies with a message that is rarely large; if it is, a worker encodes it.
@@ -100,7 +99,7 @@ final class ResponseWriter {
     /// The request has been executed, so a full worker queue does not fail the call.
     func reply(_ call: Call, _ response: some WireMessage) {
         let length = response.encodedLength
-        guard length > Limits.streamBacklogBytes else { return calls.reply(call, response) }
+        guard isPaced(length, for: call) else { return calls.reply(call, response) }
         if let status = Self.sizeError(length, limit: encodedBytesMax(call)) {
             return calls.fail(call, status)
         }
@@ -209,7 +208,8 @@ final class ResponseWriter {
         } then: { [unowned self] result in
             guard mayStillRead(call) else { return }
             switch result {
-            case .whole(let response) where !mustWait(call, toSend: response.encodedLength):
+            case .whole(let response)
+            where call.isDirect || !isPaced(response.encodedLength, for: call):
                 if let status = Self.sizeError(response.encodedLength) {
                     return calls.fail(call, status)
                 }

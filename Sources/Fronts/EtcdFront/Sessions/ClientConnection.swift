@@ -575,6 +575,7 @@ extension ClientConnection {
             charges.didDeny(call)
         }
         transport?.end(entry.stream, status)
+        countQueuedBytes()
         scheduleFlush()
     }
 

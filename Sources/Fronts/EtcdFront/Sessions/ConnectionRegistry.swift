@@ -97,7 +97,17 @@ final class ConnectionRegistry {
     /// Writes the output of every connection that has some.
     func flush() {
         flushList.flushAll()
+        if responses.usedBytes > 2 * responseBytesMax { evictLargest() }
         if pacer.resumeWaiting() { flushList.flushAll() }
+    }
+
+    /// Forwarded replies cannot wait for room, so their readers get no time to catch up.
+    private func evictLargest() {
+        let unread = all.filter { !$0.isDirect && $0.charges.queuedBytes > Limits.smallOutputBytes }
+        for connection in unread.sorted(by: { $0.charges.queuedBytes > $1.charges.queuedBytes })
+        where responses.available(to: connection.charges.holder) < -responseBytesMax / 2 {
+            connection.evict()
+        }
     }
 
     /// Runs the connections' timeouts, and closes stalled ones, largest first, while their share is short.
