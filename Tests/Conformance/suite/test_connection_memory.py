@@ -226,15 +226,27 @@ def test_unread_responses_keep_little(make_cluster, name):
     wait_until(lambda: node.metric("process_cpu_seconds_total"), "a scrape", ignore=(OSError, KeyError))
 
 
+RETURNING = {
+    RANGE: rpc.RangeRequest(key=b"key/1"),
+    "/etcdserverpb.KV/Txn": rpc.TxnRequest(
+        success=[rpc.RequestOp(request_range=rpc.RangeRequest(key=b"key/1"))]
+    ),
+    "/etcdserverpb.KV/Put": rpc.PutRequest(key=b"key/1", ignore_value=True, prev_kv=True),
+    # An election's name is the first field too.
+    "/v3electionpb.Election/Leader": rpc.RangeRequest(key=b"key"),
+}
+
+
+@pytest.mark.parametrize("method", RETURNING)
 @pytest.mark.parametrize("size, window", [(MIB, 1 << 30), (250_000, 100), (60_000, 100)])
-def test_a_burst_of_unread_gets_keeps_little(make_cluster, size, window):
+def test_a_burst_of_unread_replies_keeps_little(make_cluster, method, size, window):
     cluster = start(make_cluster)
-    cluster.etcd().put(b"key", os.urandom(size))
+    cluster.etcd().put(b"key/1", os.urandom(size))
     with ExitStack() as stack:
         callers = [etcd(cluster.nodes[0], stack, window) for _ in range(1_900)]
         for caller in callers:
             for _ in range(2):
-                caller.call(RANGE, rpc.RangeRequest(key=b"key").SerializeToString(), end=True)
+                caller.call(method, RETURNING[method].SerializeToString(), end=True)
         for caller, data in [(caller, caller.http.data_to_send()) for caller in callers]:
             caller.socket.sendall(data)
         time.sleep(3)

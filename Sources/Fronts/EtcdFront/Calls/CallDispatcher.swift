@@ -62,7 +62,7 @@ final class CallDispatcher {
             .keyspaces: KeyspacesHandler(calls, responses),
             .kafkaUsers: KafkaUsersHandler(calls, responses),
             .tenants: tenants, .diagnostics: diagnostics,
-            .concurrency: ConcurrencyHandler(calls, recipes),
+            .concurrency: ConcurrencyHandler(calls, responses, recipes),
             .imports: ImportHandler(calls),
             .health: health,
             .reflection: ReflectionHandler(calls),

@@ -9,6 +9,7 @@ internal import MartletModel
 /// Calls with several steps run as a `Recipe`.
 final class ConcurrencyHandler: MovableCallHandler {
     private let calls: ActiveCalls
+    private let responses: ResponseWriter
     private let proposer: CommandProposer
     private let runner: RecipeRunner
 
@@ -26,8 +27,9 @@ final class ConcurrencyHandler: MovableCallHandler {
 
     private var releases = SlotMap<Release>()
 
-    init(_ calls: ActiveCalls, _ runner: RecipeRunner) {
+    init(_ calls: ActiveCalls, _ responses: ResponseWriter, _ runner: RecipeRunner) {
         self.calls = calls
+        self.responses = responses
         self.runner = runner
         proposer = CommandProposer(calls)
     }
@@ -190,11 +192,11 @@ final class ConcurrencyHandler: MovableCallHandler {
 
     private func replyWithLeader(of name: ByteSlice, _ call: Call) {
         guard authorize(call, .looking(at: name)) else { return }
-        calls.findFirst(of: RecipeKeys.prefix(of: name), for: call) { [unowned calls] first in
+        calls.findFirst(of: RecipeKeys.prefix(of: name), for: call) { [unowned self] first in
             switch first {
             case .first(let leader?, let revision):
                 let header = calls.header(call, revision: revision)
-                calls.reply(call, LeaderResponse(header: header, kv: leader))
+                responses.reply(call, LeaderResponse(header: header, kv: leader))
             case .first(nil, _): calls.fail(call, .noElectedLeader)
             default: calls.fail(call, .tooManyInQueue)
             }

@@ -54,7 +54,7 @@ final class KVHandler: CallHandler {
         switch result {
         case .applied(.success(.put(var response))):
             calls.completeHeader(&response.header, call)
-            calls.reply(call, response)
+            responses.reply(call, response)
         case .applied(.success(.deleteRange(var response))):
             calls.completeHeader(&response.header, call)
             responses.reply(call, response)
