@@ -102,12 +102,12 @@ def cache_buffers(site):
     cache.settle(site.tenants)
     with ExitStack() as stack:
         clients = [
-            stack.enter_context(cache.client(site.hog, single_connection_client=True)) for _ in range(3)
+            stack.enter_context(cache.client(site.hog, single_connection_client=True)) for _ in range(10)
         ]
         # Each waits until the one before it has been disconnected.
         for client in clients:
             client.execute_command("MULTI")
-            for _ in range(28):
+            for _ in range(8):
                 client.set("k", bytes(1_000_000))
         with pytest.raises(cache.UNAVAILABLE):
             clients[0].execute_command("EXEC")

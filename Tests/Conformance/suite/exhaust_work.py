@@ -77,8 +77,9 @@ def kafka_requests_in_progress(site, stack):
     create_topic(site.hog, "t")
     frame = struct.pack(">hhihiiiibiii", 1, 7, 1, 0, -1, 300_000, 1, 1000, 0, 0, -1, 1) + string("t")
     frame += struct.pack(">iiqqii", 1, 0, 0, -1, 1000, 30) + (string("n" * 30_000) + bytes(4)) * 30
-    for _ in range(24):
-        stack.enter_context(site.hog.raw_kafka()).socket.sendall(struct.pack(">i", len(frame)) + frame)
+    # The last ones wait only briefly, so they must arrive together.
+    for connection in [stack.enter_context(site.hog.raw_kafka()) for _ in range(24)]:
+        connection.socket.sendall(struct.pack(">i", len(frame)) + frame)
     return lambda: produce(site.other, "t", [bytes(100_000)])
 
 
