@@ -233,7 +233,7 @@ struct ManagedTenant {
     func endsLogin(_ planned: PlannedChange) -> Bool {
         guard case .setPassword = planned.operation else { return false }
         return prefix.isEmpty
-            && ExactName(planned.change.name) == caller.identity.user.map(ExactName.init)
+            && caller.identity.user.map(ExactName.init) == ExactName(planned.change.name)
     }
 
     func apply(_ planned: PlannedChange) async throws {
