@@ -92,9 +92,9 @@ struct TopicBrowser {
         }
         // A tail that finds nothing new needs no memory.
         let isIdle = ranges.values.allSatisfy(\.isEmpty)
-        let memory = isIdle ? nil : try await request.reserveMemory(Limits.pageBytesMax)
+        if !isIdle { try await request.reserveMemory(Limits.pageBytesMax) }
         var turn: QueuedBudget.Lease?
-        defer { withExtendedLifetime((memory, turn)) {} }
+        defer { withExtendedLifetime(turn) {} }
         var scan = RecordScan(ranges, isBackward: isBackward, limit: limit, select: select)
         while case let offsets = scan.nextFetch(isLate: .now >= deadline, confirm: confirm),
             !offsets.isEmpty

@@ -1,6 +1,6 @@
 public import MartletController
 internal import MartletEnvironment
-public import MartletNodeRuntime
+internal import MartletNodeRuntime
 internal import NIOCore
 internal import Synchronization
 
@@ -37,32 +37,36 @@ public final class HTTPExchange: Sendable {
         return try await withTaskExecutorPreference(globalConcurrentExecutor) { try await body() }
     }
 
-    /// Reserves memory for as long as the result is kept; nil if the holder gets no room in time.
-    public func reserve(_ byteCount: Int, within limit: Duration) async -> BudgetLease? {
+    /// Reserves memory until the route has returned its response; false if the holder gets no room in time.
+    func reserve(_ byteCount: Int, within limit: Duration) async -> Bool {
         let (deadline, holder) = (Runtime.now + limit, holder.withLock { $0 })
         while true {
-            if let lease = memory.lease(counted(byteCount), for: holder) { return lease }
+            if let lease = memory.lease(counted(byteCount), for: holder) {
+                leases.withLock { $0.append(lease) }
+                return true
+            }
             guard Runtime.now < deadline,
                 (try? await Runtime.sleep(for: Self.retryInterval)) != nil
-            else { return nil }
+            else { return false }
         }
     }
 
-    /// Keeps a reservation until the route has returned its response.
-    public func keep(_ lease: BudgetLease) { leases.withLock { $0.append(lease) } }
-
     /// Replaces the request's reservations by one for its response, unless that has been done.
     ///
-    /// Returns false, and reserves nothing, if the response `isOptional` and the holder has no room.
+    /// Returns false, and reserves nothing, if the response `isOptional`, exceeds those, and finds no room.
     public func reserveResponse(_ byteCount: Int, isOptional: Bool) -> Bool {
         guard !hasResponse.exchange(true, ordering: .relaxed) else { return true }
+        let isReserved = counted(byteCount) <= leases.withLock { $0.reduce(0) { $0 + $1.amount } }
         release()
         guard byteCount > HTTPLimits.smallResponseBytes else { return true }
         let holder = holder.withLock { $0 }
         // Metrics are read without a login, and are needed most when others have filled the budget.
         let isOnlyPage = holder == .unauthenticated && memory.held(by: holder) == 0
-        guard !isOptional || isOnlyPage || memory.available(to: holder) > 0 else { return false }
-        keep(BudgetLease(counted(byteCount), of: memory, for: holder))
+        guard !isOptional || isReserved || isOnlyPage || memory.available(to: holder) > 0 else {
+            return false
+        }
+        let lease = BudgetLease(counted(byteCount), of: memory, for: holder)
+        leases.withLock { $0 = [lease] }
         closeIfSlow(whileShortFor: holder)
         return true
     }

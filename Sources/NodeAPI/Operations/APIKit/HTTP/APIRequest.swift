@@ -2,7 +2,7 @@ public import FoundationEssentials
 public import HTTPTypes
 internal import Hummingbird
 internal import MartletModel
-public import MartletNodeRuntime
+internal import MartletNodeRuntime
 internal import NIOCore
 
 /// A request's path parameters, query and body; each accessor throws an error that names what is wrong.
@@ -48,12 +48,11 @@ public struct APIRequest: Sendable {
 
     var isHead: Bool { request.method == .head }
 
-    /// Reserves memory in the caller's share for as long as the result is kept, waiting briefly for room.
-    public func reserveMemory(_ byteCount: Int) async throws(APIError) -> BudgetLease {
-        guard let lease = await exchange.reserve(byteCount, within: APILimits.memoryTimeout) else {
+    /// Reserves memory in the caller's share until the response replaces it, waiting briefly for room.
+    public func reserveMemory(_ byteCount: Int) async throws(APIError) {
+        guard await exchange.reserve(byteCount, within: APILimits.memoryTimeout) else {
             throw .outOfMemory
         }
-        return lease
     }
 
     /// Runs long work, and cancels it if the client disconnects.
@@ -193,7 +192,7 @@ public struct APIRequest: Sendable {
                 let count = data.count + part.readableBytes
                 guard count <= bytesMax else { throw tooLarge }
                 if (data.count..<count).contains(APILimits.smallBodyBytes) {
-                    exchange.keep(try await reserveMemory(expected * APILimits.bodyCopies))
+                    try await reserveMemory(expected * APILimits.bodyCopies)
                     data.reserveCapacity(expected)
                 }
                 data.append(contentsOf: part.readableBytesView)
