@@ -114,6 +114,8 @@ class Topic:
         """Sends full batches from each producer. `amount` is its number of records, or a duration: "10s"."""
         words = [librdkafka("produce"), self.bulk_address, self.name, amount, RECORD_BYTES, "none", 0]
         words += [f"batch.size={batch_bytes}", "linger.ms=1000", "sticky.partitioning.linger.ms=0"]
+        # An idempotent librdkafka spins while it waits for a broker, and would take the servers' cores.
+        words += ["enable.idempotence=false", "acks=all"]
         # A longer queue of small batches takes a cold broker minutes to drain.
         words += [f"queue.buffering.max.kbytes={QUEUED_BATCHES * batch_bytes >> 10}"]
         return run_together([words + self.security] * PRODUCERS)
