@@ -29,7 +29,8 @@ struct TypedCallTests {
         exempt: ["HistoryCheck"],
         words: [
             "essage", "eason", "description", "summary", "error)", ".refused(", "text.has",
-            "= ErrorMapping.",
+            "= ErrorMapping.", #"contains(""#, #"fix(""#, #"Range(of: ""#, #"== ""#, #"!= ""#,
+            "Match(of: /",
         ],
         caught: [
             #"case _ where message.contains("compacted"):"#,
@@ -41,14 +42,27 @@ struct TypedCallTests {
             "refusals.contains(where: message.hasPrefix)", "reason.firstRange(of: setting) != nil",
             #"if case .error(let text) = reply, text.hasPrefix("BUSY") {"#,
             "guard status == ErrorMapping.throttled else {", #"message.split(separator: "'")"#,
+            #"if text == "ERR max number of clients reached" {"#,
+            #"text.contains("cache prefix #")"#, #"fix.hasPrefix("start it again")"#,
+            "reply.firstMatch(of: /access the key in keyspace ([a-z]+)/)",
+            #"let word = String(reply.prefix { $0 != " " })"#,
+            #"Code(rawValue: text.prefix { $0 != " " })"#,
         ],
         spared: [
             "guard error.reason == .compacted else {", #"throw .refused(code, "no leader")"#,
             #"text.hasPrefix("/")"#, "messages.contains(where: isLarge)",
+            #"line.path == "cache flush""#, #"label.hasSuffix("PRIVATE KEY")"#,
         ]
     ) { line in
         let subject = /(?:[mM]essage|[rR]eason|description|summary|error\)")\??(?:\.utf8)?/
         let test = /\.(?:contains\(|has\w+fix|starts\(|firstRange|\w+Match\()| [!=]= "[^"]/
+        // Whatever its subject is called, a search for several words is a search in a message.
+        let phrase = /(?:contains\(|has\w+fix\(|Range\(of: )"[^"]*[a-z] [a-z]/
+        let sentence = /(?:[!=]= "|Match\(of: .)[A-Za-z]+ [a-z]+ [a-z]/
+        let firstWord = /(?:reply|rawValue: \w+)\.prefix . .0 != " "/
+        if line.contains(phrase) || line.contains(sentence) || line.contains(firstWord) {
+            return true
+        }
         return line.matches(of: subject).contains {
             line[$0.range.upperBound...].starts(with: test)
         }
@@ -73,7 +87,10 @@ struct TypedCallTests {
         "ServiceError.swift": "S3 has one code for all causes of a denial",
         "KubernetesError.swift": "Kubernetes has no code for these",
         "Execution.swift": "SQLite has one code for all errors in a statement",
-        "KafkaOptions.swift": "a hint names the topic that the text quotes",
+        "RedisErrorCode.swift": "the table for Redis's error replies, which are only text",
+        "CommandError.swift": "the cache's own replies have Redis's form",
+        "PrefixNames.swift": "other nodes' findings name a prefix by its ID, in their text",
+        "RestoreJobs.swift": "a stored job has only the text of its error",
     ]
 
     /// The files that connect to another process, and why.

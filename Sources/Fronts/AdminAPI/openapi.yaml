@@ -914,7 +914,7 @@ components:
             properties:
               code: {type: string, enum: [invalid_request, unauthenticated, forbidden, not_found, method_not_allowed, conflict, compacted, precondition_failed, too_large, unsupported_media_type, unknown_host, throttled, internal, unavailable, timeout]}
               message: {type: string}
-              reason: {type: string, enum: [not_secured, tenant_suspended], description: "Why a request is `forbidden` whatever the ACLs allow."}
+              reason: {type: string, enum: [not_secured, tenant_suspended, cluster_admin_required], description: "Why a request is `forbidden` whatever the ACLs allow."}
               outcome: {type: string, enum: [not_executed, executed, unknown], description: "What became of the step that failed; a request's earlier steps are not undone. Absent from a refusal with a status below 500."}
               plan: {$ref: "#/components/schemas/LossPlan"}
     Plan:

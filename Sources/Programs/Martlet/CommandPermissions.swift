@@ -113,7 +113,7 @@ struct CommandPermissions {
             (["user list"], "describe", [cluster]),
             (["cluster config list", "cluster config get"], "describe-configs", [cluster]),
             (["cluster config"], "alter,alter-configs", [cluster]),
-            (["user", "acl", "quota", "tenant", "apply", "diff", "export"], "alter", [cluster]),
+            (["user", "acl", "quota", "tenant", "export"], "alter", [cluster]),
             (["cache prefix", "schema import", "trash purge"], "alter", [cluster]),
             (["cluster", "backup", "doctor", "top", "debug"], "alter", [cluster]),
         ]
@@ -122,7 +122,7 @@ struct CommandPermissions {
     /// The commands and groups that no ACL of another tenant than the default one allows.
     private static let clusterWide: Set = [
         "cluster", "backup", "doctor", "debug", "tenant create", "tenant suspend", "tenant resume",
-        "tenant delete",
+        "tenant update", "tenant delete",
     ]
 
     let operations: String
@@ -131,13 +131,21 @@ struct CommandPermissions {
     /// Says what the command in `words` needs, and how to grant it; nil if that is not known.
     static func explain(_ denial: Denial, _ error: CLIError, in words: [String]) -> CLIError? {
         guard let line = ParsedCommandLine(words) else { return nil }
-        if !denial.tenantOption.isEmpty, line.path != "cluster status",
-            line.pathAndGroups.contains(where: clusterWide.contains)
-        {
+        if !denial.tenantOption.isEmpty, needsClusterAdmin(line) {
             return CLIError(
                 failure: error.failure,
                 cause: "the command needs a cluster admin; \(error.cause)",
                 fix: "log in as an admin of the tenant 'default'"
+            )
+        }
+        // No one grant is known to help, because the rights depend on the file.
+        if ["apply", "diff"].contains(line.path) {
+            return CLIError(
+                failure: error.failure,
+                cause: "the command needs rights to all that the file manages, and a deny rule "
+                    + "overrides them, even one that the file adds",
+                fix: "log in as one of the tenant's admins, whom no rule restricts, or check the "
+                    + "rules in the file and in '\(denial.listCommand)'"
             )
         }
         let needs: [Denial.Need] =
@@ -166,6 +174,14 @@ struct CommandPermissions {
             fix:
                 "unless '\(denial.listCommand)' shows a deny rule, an admin can grant it: \(grants)"
         )
+    }
+
+    private static func needsClusterAdmin(_ line: ParsedCommandLine) -> Bool {
+        switch line.path {
+        case "cluster status": false
+        case "quota set", "quota remove": line.options["--for-user"] == nil
+        default: line.pathAndGroups.contains(where: clusterWide.contains)
+        }
     }
 
     /// Whether the command needs its rights on all resources, whatever its arguments.

@@ -10,6 +10,7 @@ public enum AdminError: Error, Sendable, Equatable {
         case unknownHost = "unknown_host"
         case notSecured = "not_secured"
         case tenantSuspended = "tenant_suspended"
+        case clusterAdminRequired = "cluster_admin_required"
         case unauthenticated, forbidden, conflict, throttled, unavailable, timeout
 
         /// Stands for `unavailable` if the request is a change that may have been made.

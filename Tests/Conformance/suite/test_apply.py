@@ -227,7 +227,29 @@ def test_diff_rejects_a_file_that_takes_the_callers_admin_role(tenants, martlet)
     assert "1 to delete" in martlet("diff", "acls: []\n", "--prune", code=2)
 
     admin = tenants.create_tenant("leaving")
-    assert "only a cluster admin" in martlet("diff", "admins: [successor]\n", account=admin, code=77)
+    denied = martlet("diff", "admins: [successor]\n", account=admin, code=77)
+    assert "only a cluster admin" in denied and "an admin of the tenant 'default'" in denied
+
+
+def test_a_deny_rule_against_the_caller_is_not_answered_with_a_grant(tenants, martlet):
+    tenants.create_tenant("denied")
+    tenants.allow("denied/deputy", "--operation", "alter", "--cluster")
+    text = (
+        "acls: [{deny: deputy, operations: [all], cluster: true}, {allow: z, operations: [read], topic: z}]"
+    )
+    output = martlet("apply", text, account=tenants.certificate("denied/deputy"), code=77)
+    assert "one that the file adds" in output and "acl add" not in output
+
+
+def test_a_number_out_of_range_is_not_called_malformed(martlet):
+    assert "use a value in that range" in martlet("diff", "topics: [{name: t, replicas: 0}]", code=64)
+    assert "expected 3 or 5" in martlet("diff", "keyspaces: [{name: k, replicas: 0}]", code=64)
+
+
+def test_malformed_regions_are_an_invalid_request(tenants):
+    api = AdminAPI.of(tenants.root)
+    assert api.status("POST", "tenants", {"name": "lost", "regions": ["eu west"]}) == 400
+    assert api.status("PATCH", "tenants/default", {"regions": ["eu west"]}) == 400
 
 
 def test_a_client_that_expects_100_continue_gets_it_before_it_sends_the_body(tenants):

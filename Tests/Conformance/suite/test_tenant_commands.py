@@ -103,6 +103,8 @@ def test_invalid_input_is_explained(tenants, acme):
     for code, text, line in (
         (64, "did you mean 'storage'", "quota set storag=1"),
         (64, "--topic a- --prefix", "acl add --deny bob --producer --topic a-*"),
+        (64, "invalid regions", "tenant create lost --regions eu/west"),
+        (64, "invalid regions", "tenant update acme --regions eu/west"),
         (1, "not to users", "quota set --for-user bob storage=1GiB"),
         (1, "invalid tenant name", "tenant create Acme"),
         (1, "log in as acme/USER", "kv get a --keyspace acme/default"),
@@ -116,6 +118,15 @@ def test_invalid_input_is_explained(tenants, acme):
     assert tenants.admin.cli("acl", "list", "--tenant", "", check=False).returncode == 64
     added = acme.cli("acl", "add", "--deny", "eve", "--operation", "read", "--group", "a\x1b[2J")
     assert "a\\x1b[2J" in added.stdout
+
+
+def test_a_read_beyond_a_connections_quota_is_rejected(tenants):
+    admin, node = tenants.create_tenant("crowded", "--quota", "connections=1"), tenants.cluster.running[0]
+    # A connection counts from its first request after the login, here Metadata.
+    admin.raw_kafka(node).call_bytes(3, 1, bytes(4))
+    for words in (("topic", "list"), ("query", "SELECT * FROM orders")):
+        done = admin.cli(*words, node=node, role="kafka", check=False)
+        assert_error(done, 1, "'connections' quota is probably used up")
 
 
 @pytest.mark.long

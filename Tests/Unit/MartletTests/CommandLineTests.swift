@@ -52,6 +52,21 @@ struct CommandLineTests {
         #expect(explained?.fix == rule.map { start + $0 })
     }
 
+    @Test(arguments: [
+        ("tenant update acme --admin bob", "log in as an admin of the tenant 'default'"),
+        ("quota set partitions=3", "log in as an admin of the tenant 'default'"),
+        ("quota set --for-user eve watches=3", "unless 'martlet acl list --tenant acme' shows"),
+        ("apply -f cluster.yaml", "log in as one of the tenant's admins"),
+    ])
+    func aGrantIsSuggestedOnlyIfItHelps(line: String, start: String) {
+        let explained: CLIError? = CommandPermissions.explain(
+            Denial(login: "acme/bob"),
+            CLIError(failure: "denied", cause: "", fix: ""),
+            in: line.split(separator: " ").map(String.init)
+        )
+        #expect(explained?.fix.hasPrefix(start) == true)
+    }
+
     @Test func suggestionsForAnAdminHaveNoLogin() {
         let words = ["kv", "get", "k", "--endpoints", "h:1", "--user", "bob", "--context", "own"]
         let completer = HintCompleter(words: words, carriesLogin: false)

@@ -60,6 +60,7 @@ extension Connection {
         case .notSecured:
             refused(fix: "set up TLS and an admin as docs/operations/secure.md describes")
         case .tenantSuspended: refused(fix: "ask a cluster admin to resume the tenant")
+        case .clusterAdminRequired: refused(fix: "log in as an admin of the tenant 'default'")
         case .timeout, .outcomeUnknown: outcomeUnknown(message)
         case .unavailable: unavailable(message)
         case .invalidRequest, .notFound, .tooLarge, .conflict, .other:

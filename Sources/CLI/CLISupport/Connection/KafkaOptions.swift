@@ -13,56 +13,72 @@ package struct KafkaOptions: ParsableArguments {
 
     @OptionGroup package var shared: ConnectionOptions
 
+    /// Stands for `connectionLost` before the first response, when nothing can have been written.
+    ///
+    /// A broker closes a connection beyond a quota at its first request, and Kafka has no error for that.
+    package static let connectionRejected = KafkaClientError.refused(
+        .policyViolation,
+        "the broker closes every new connection; a 'connections' quota is probably used up"
+    )
+
     /// Connects and runs `body`, converting client errors to messages and exit codes.
-    package func withClient(_ body: (KafkaClient) async throws -> Void) async throws {
-        try await withConnection { client, _ in try await body(client) }
+    ///
+    /// `topics` are those that the command names; the error for a missing one suggests a similar name.
+    package func withClient(
+        topics: [String] = [],
+        _ body: (KafkaClient) async throws -> Void
+    ) async throws {
+        try await withConnection(topics: topics) { client, _ in try await body(client) }
     }
 
     /// Like `withClient`, for commands that open connections of their own.
-    package func withConnection(_ body: (KafkaClient, Connection) async throws -> Void) async throws
-    {
+    package func withConnection(
+        topics: [String] = [],
+        _ body: (KafkaClient, Connection) async throws -> Void
+    ) async throws {
         let connection = try Connection(shared.settings(for: .kafka, endpoints: endpoints))
         try await connection.locate()
+        var isConnected = false
         do {
             try await KafkaClient.withConnection(to: connection.addresses, connection.access) {
                 client in
+                isConnected = true
                 do {
                     try await body(client, connection)
-                } catch KafkaClientError.refused(.unknownTopicOrPartition, let message) {
-                    throw await Self.unknownTopic(message, client)
+                } catch KafkaClientError.refused(.unknownTopicOrPartition, let message)
+                    where !topics.isEmpty
+                {
+                    throw await Self.unknownTopic(message, among: topics, client)
                 }
             }
         } catch let error as KafkaClientError {
-            throw await Self.explain(error, connection)
+            let isRejected = error == .connectionLost && !isConnected && !Task.isCancelled
+            throw await Self.explain(isRejected ? Self.connectionRejected : error, connection)
         }
     }
 
-    /// The topic that the message of a `KafkaClientError` quotes; the error has no field for it.
-    package static func topic(in message: String) -> String? {
-        message.split(separator: "'").dropFirst().first.map(String.init)
-    }
-
-    /// Suggests a similar topic name.
+    /// Finds the missing one of the `named` topics, and suggests a similar name.
     package static func unknownTopic(
         _ message: String,
+        among named: [String],
         _ client: KafkaClient
     ) async -> CommandFailure {
-        let topics = try? await client.metadata(of: nil).topics.compactMap(\.name?.text)
-        let named = topic(in: message) ?? ""
-        guard topics?.contains(named) != true else {
+        let listed = try? await client.metadata(of: nil).topics.compactMap(\.name?.text)
+        let topics: [String] = listed ?? []
+        guard let missing = named.first(where: { !topics.contains($0) }) else {
             return CommandFailure(
                 failure: message,
                 cause: "a topic of that name exists, but this partition is not part of it",
-                fix: "martlet topic describe \(named)"
+                fix: "martlet topic describe \(named.count == 1 ? named[0] : "NAME")"
             )
         }
-        let similar = Suggestion.nearest(to: named, among: topics ?? [])
+        let similar = Suggestion.nearest(to: missing, among: topics)
         return CommandFailure(
-            failure: "there is no topic '\(named)'",
+            failure: "there is no topic '\(missing)'",
             cause: similar.map { "did you mean '\($0)'?" }
-                ?? "the cluster has \(Count.of(topics?.count ?? 0, "topic")), none with that name",
+                ?? "the cluster has \(Count.of(topics.count, "topic")), none with that name",
             fix: similar.map { "martlet topic describe \($0)" }
-                ?? "see 'martlet topic list'; to create it: martlet topic create \(named)"
+                ?? "see 'martlet topic list'; to create it: martlet topic create \(missing)"
         )
     }
 
@@ -142,7 +158,7 @@ package struct KafkaOptions: ParsableArguments {
 
     private static func fix(_ code: KafkaErrorCode, _ connection: Connection) -> String {
         switch code {
-        case .topicAlreadyExists: "martlet topic list"
+        case .topicAlreadyExists, .unknownTopicOrPartition: "martlet topic list"
         case .policyViolation: "correct the request; if it exceeds a quota: martlet quota list"
         case .invalidConfig: "correct the setting"
         case .nonEmptyGroup, .unknownMemberID: "stop its members first: martlet group describe NAME"

@@ -215,7 +215,14 @@ extension YAMLField {
         case .string: return .string(try text())
         case .choice(let words): return .string(try choice(among: words))
         case .bool: return .bool(try flag())
-        case .integer(let range, _):
+        case .integer(_, let only?):
+            let given: Int? = try? integer(in: Int.min...Int.max)
+            guard let given, only.contains(Int64(given)) else {
+                let choices: [String] = only.map { "\($0)" }
+                throw invalid("expected \(choices.joined(separator: " or "))")
+            }
+            return .integer(given)
+        case .integer(let range, nil):
             return .integer(try integer(in: Int(range.lowerBound)...Int(range.upperBound)))
         case .stringList, .stringSet:
             return .strings(try items().map { (item) throws(CLIError) in try item.text() })

@@ -65,7 +65,7 @@ struct BenchStream: AsyncParsableCommand {
 
     func run() async throws {
         Bench.warnOfDevelopmentBuild()
-        try await kafka.withConnection { client, _ in
+        try await kafka.withConnection(topics: [topic]) { client, _ in
             let load = try load(with: client)
             let report = try await Progress.during("running the benchmark") {
                 op == .produce ? try await load.produce() : try await load.consume()

@@ -44,6 +44,7 @@ final class CommandQuerySource: QuerySource {
     private var kafka: (connection: Connection, client: KafkaClient, topics: KafkaTopicSource)?
     private var etcd: EtcdTarget?
     private var keyspaces: [String?: CoordinationClient] = [:]
+    private var lastTopic: String?
     private var lastKeyspace: String?
     private var lastRange = RangeRequest()
 
@@ -69,7 +70,11 @@ final class CommandQuerySource: QuerySource {
         return try result.get()
     }
 
-    func topics() async throws -> any TopicSource {
+    func topics() async throws -> any TopicSource { self }
+
+    /// Remembers the topic of the next request, which an error does not name.
+    private func source(for topic: String?) async throws -> KafkaTopicSource {
+        lastTopic = topic ?? lastTopic
         if let kafka { return kafka.topics }
         let connection = try await connect(to: .kafka, options.kafkaEndpoints)
         var settings = BrokerSettings()
@@ -154,11 +159,16 @@ final class CommandQuerySource: QuerySource {
 
     private func explain(_ error: any Error) async -> any Error {
         if let error = error as? KafkaClientError, let kafka {
+            guard let topic = lastTopic else {
+                // Only the list of topics was requested, which is a query's first request.
+                let isRejected = error == .connectionLost && !Task.isCancelled
+                let cause = isRejected ? KafkaOptions.connectionRejected : error
+                return await KafkaOptions.explain(cause, kafka.connection)
+            }
             if case .refused(.unknownTopicOrPartition, let message) = error {
-                return await KafkaOptions.unknownTopic(message, kafka.client)
+                return await KafkaOptions.unknownTopic(message, among: [topic], kafka.client)
             }
             let failure = await KafkaOptions.explain(error, kafka.connection)
-            guard let topic = KafkaOptions.topic(in: failure.error.failure) else { return failure }
             return failure.needing([.init("read", on: [("topic", topic)])])
         }
         guard let connection = etcd?.connection else { return error }
@@ -176,5 +186,28 @@ final class CommandQuerySource: QuerySource {
         let keys = [(key: lastRange.key, end: lastRange.rangeEnd)]
         return await EtcdTarget(connection: connection, keyspace: lastKeyspace).explain(cause)
             .needing([.init("read", onKeys: keys, in: lastKeyspace)])
+    }
+}
+
+extension CommandQuerySource: TopicSource {
+    func names() async throws -> [String] { try await source(for: nil).names() }
+
+    func topicID(of topic: String) async throws -> String {
+        try await source(for: topic).topicID(of: topic)
+    }
+
+    func offsets(
+        of query: MartletClientCore.OffsetQuery,
+        in topic: String
+    ) async throws -> [Int32: Int64] {
+        try await source(for: topic).offsets(of: query, in: topic)
+    }
+
+    func fetch(
+        _ partition: MartletClientCore.TopicPartition,
+        from offset: Int64,
+        bytesMax: Int
+    ) async throws -> RecordPage? {
+        try await source(for: partition.topic).fetch(partition, from: offset, bytesMax: bytesMax)
     }
 }

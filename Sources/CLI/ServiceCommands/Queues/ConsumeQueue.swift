@@ -70,7 +70,7 @@ struct ConsumeQueue: AsyncParsableCommand {
         var configuration = ShareConsumerConfiguration(group: name, topics: Set(topics))
         configuration.recordLimit = count ?? .max
         configuration.idleTimeout = follow ? nil : Self.idleTimeout
-        try await Queues.withAdmin(kafka) { _, client in
+        try await Queues.withAdmin(kafka, topics: topics) { _, client in
             for topic in topics { _ = try await client.topics.describe(topic) }
             if output == .table { try Output.send(Array(RecordFormat.tableHeader.utf8)) }
             do {

@@ -26,9 +26,10 @@ struct Queues: AsyncParsableCommand {
     /// Runs `body`, and explains the errors whose usual advice is about consumer groups.
     static func withAdmin(
         _ kafka: KafkaOptions,
+        topics: [String] = [],
         _ body: (ShareGroupAdmin, KafkaClient) async throws -> Void
     ) async throws {
-        try await kafka.withClient { client in
+        try await kafka.withClient(topics: topics) { client in
             do {
                 try await body(ShareGroupAdmin(client), client)
             } catch KafkaClientError.refused(.groupIDNotFound, let message) {
@@ -168,7 +169,7 @@ struct Queues: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await Queues.withAdmin(kafka) { admin, client in
+            try await Queues.withAdmin(kafka, topics: [topic]) { admin, client in
                 let group = try await admin.find(name)
                 try Queues.requireEmpty(name, group)
                 if confirmation.previews {
@@ -217,7 +218,7 @@ struct Queues: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await Queues.withAdmin(kafka) { admin, client in
+            try await Queues.withAdmin(kafka, topics: topic.map { [$0] } ?? []) { admin, client in
                 if confirmation.previews {
                     try await client.permissions.require(.delete, onGroup: name)
                     if let topic { try await client.permissions.require(.read, onTopic: topic) }

@@ -92,7 +92,7 @@ struct Consume: AsyncParsableCommand {
         // Leaving the group spares its other members the wait for the session timeout.
         let trap = SignalTrap { isFirst in if isFirst { stop.request() } else { Output.endAtOnce() }
         }
-        try await kafka.withConnection { client, connection in
+        try await kafka.withConnection(topics: [topic]) { client, connection in
             if output == .table { try Output.send(Array(RecordFormat.tableHeader.utf8)) }
             // Records on the terminal show the progress themselves, as may the reader of a pipe.
             try await Progress.during("reading \(topic)", if: Output.isFile) {

@@ -139,7 +139,7 @@ struct ConsumerGroups: AsyncParsableCommand {
         private var dryRun: Bool { confirmation.dryRun }
 
         func run() async throws {
-            try await kafka.withClient { client in
+            try await kafka.withClient(topics: [topic]) { client in
                 try await ConsumerGroups.requireEmpty(name, client, mustExist: false)
                 if confirmation.previews {
                     try await client.permissions.requireReset(of: name, in: topic)

@@ -102,7 +102,7 @@ struct Produce: AsyncParsableCommand {
 
     func run() async throws {
         let table = try input == .csv ? readTable() : nil
-        try await kafka.withClient { client in
+        try await kafka.withClient(topics: [topic]) { client in
             try await client.withWriter(to: topic, compression: compression) { producer in
                 let isTyped = table == nil && !null && values.isEmpty && isatty(STDIN_FILENO) == 1
                 if isTyped { Output.writeError("Enter one record per line; finish with Ctrl-D.\n") }

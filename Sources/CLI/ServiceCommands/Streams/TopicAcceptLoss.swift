@@ -44,7 +44,7 @@ extension Topics {
         func run() async throws {
             let loss = try loss()
             let records = "offsets \(offsets) of partition \(partition) of topic \(name)"
-            try await kafka.withClient { client in
+            try await kafka.withClient(topics: [name]) { client in
                 let (effect, isTiered) = try await examine(loss, client)
                 let setting = [(name: AcceptedLoss.setting, value: Optional(loss.description))]
                 try await client.settings.setTopic(name, setting, isDryRun: true)

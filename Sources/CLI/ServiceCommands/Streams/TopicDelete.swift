@@ -31,7 +31,7 @@ extension Topics {
         func run() async throws {
             var seen: Set<String> = []
             let names = arguments.filter { seen.insert($0).inserted }
-            try await kafka.withConnection { client, connection in
+            try await kafka.withConnection(topics: names) { client, connection in
                 for name in names {
                     let topic = try await client.topics.describe(name)
                     guard confirmation.previews || !isSingle else { continue }

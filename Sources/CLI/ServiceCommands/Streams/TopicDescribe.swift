@@ -19,7 +19,7 @@ extension Topics {
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await kafka.withConnection { client, connection in
+            try await kafka.withConnection(topics: [name]) { client, connection in
                 let topic = try await client.topics.describe(name)
                 // Only a partition's leader can report its offsets.
                 let isLed = topic.leaderless == 0

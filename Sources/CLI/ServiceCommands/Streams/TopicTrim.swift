@@ -50,7 +50,7 @@ extension Topics {
         }
 
         func run() async throws {
-            try await kafka.withClient { client in
+            try await kafka.withClient(topics: [name]) { client in
                 let topic = try await client.topics.describe(name)
                 if confirmation.previews {
                     try await client.permissions.require(.delete, onTopic: name)

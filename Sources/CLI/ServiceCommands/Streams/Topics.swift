@@ -163,7 +163,7 @@ struct Topics: AsyncParsableCommand {
             )
             update.settings.merge(settings.all.map { ($0.name, $0.value) }) { $1 }
             settings.warnOfDuplicates()
-            try await kafka.withClient { [wanted = update] client in
+            try await kafka.withClient(topics: [name]) { [wanted = update] client in
                 var update = wanted
                 // Kafka's request rejects the present count.
                 if let count = update.partitions,

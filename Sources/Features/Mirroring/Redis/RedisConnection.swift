@@ -93,7 +93,7 @@ final class RedisConnection {
         else { return }
         send([["AUTH"] + login.map { ByteSlice($0) }])
         guard case .error(let text) = try await reply() else { return }
-        if text == "ERR max number of clients reached" {
+        if RedisErrorCode(of: text) == .tooManyClients {
             throw RedisError(role: role, reason: .rejected(text), request: "the connection")
         }
         // Some servers quote the arguments of a command that they reject.

@@ -1,4 +1,4 @@
-/// The first word of a Redis error reply, which is its code.
+/// The code of a Redis error reply: its first word, or its fixed text if that word is only `ERR`.
 public enum RedisErrorCode: String, Sendable {
     case loginRequired = "NOAUTH"
     case permissionDenied = "NOPERM"
@@ -9,9 +9,13 @@ public enum RedisErrorCode: String, Sendable {
     case noMasterLink = "NOMASTERLINK"
     case busy = "BUSY"
     case tryAgain = "TRYAGAIN"
+    case tooManyClients = "ERR max number of clients reached"
 
     /// Nil for any other code.
-    public init?(of reply: String) { self.init(rawValue: String(reply.prefix { $0 != " " })) }
+    public init?(of reply: String) {
+        let word = String(reply.prefix { $0 != " " })
+        self.init(rawValue: word == "ERR" ? reply : word)
+    }
 
     /// The backing keyspace that a denial of Martlet's cache names; a Redis error has only text.
     public static func deniedKeyspace(in reply: String) -> String? {

@@ -25,7 +25,7 @@ struct AdminRoleCheck {
             }
             let message =
                 "only a cluster admin may change a tenant's admins, regions and overall quotas"
-            throw APIError(APIError(.forbidden, message), in: change)
+            throw APIError(APIError(.forbidden, message, reason: .clusterAdminRequired), in: change)
         }
         guard change.tenant == tenant.name, replay(planned.operation) else { return }
         let after = Tenancy(

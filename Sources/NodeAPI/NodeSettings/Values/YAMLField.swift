@@ -2,6 +2,8 @@ internal import MartletFormats
 
 /// A value in a YAML or JSON file, which knows its place for error messages.
 public struct YAMLField {
+    private static let rangeFix = "use a value in that range"
+
     private let file: String
 
     /// Such as `topics[0].partitions`; empty for the document.
@@ -189,23 +191,24 @@ public struct YAMLField {
     }
 
     public func integer(in range: ClosedRange<Int>) throws(CLIError) -> Int {
-        guard let number = Int(try word()) ?? node.integer, range.contains(number) else {
+        let parsed: Int? = Int(try word()) ?? node.integer
+        guard let number = parsed, range.contains(number) else {
             throw invalid(
                 "expected a whole number from \(range.lowerBound) to \(range.upperBound)",
-                fix: "write digits only, such as 10000 or 10_000"
+                fix: parsed == nil ? "write digits only, such as 10000 or 10_000" : Self.rangeFix
             )
         }
         return number
     }
 
     public func number(in range: ClosedRange<Double>) throws(CLIError) -> Double {
-        guard let number = Double(try word()) ?? node.integer.map({ Double($0) }),
-            range.contains(number)
-        else {
+        let parsed: Double? = Double(try word()) ?? node.integer.map { Double($0) }
+        guard let number = parsed, range.contains(number) else {
             throw invalid(
                 "expected a number from \(Self.text(range.lowerBound)) to "
                     + Self.text(range.upperBound),
-                fix: "write it without a unit or commas, such as 2500 or 0.5"
+                fix: parsed == nil
+                    ? "write it without a unit or commas, such as 2500 or 0.5" : Self.rangeFix
             )
         }
         return number
@@ -222,11 +225,13 @@ public struct YAMLField {
     }
 
     public func bytes(in range: ClosedRange<Int>) throws(CLIError) -> Int {
-        guard let bytes = ByteSize.bytes(in: try word()) ?? node.integer, range.contains(bytes)
-        else {
+        let parsed: Int? = ByteSize.bytes(in: try word()) ?? node.integer
+        guard let bytes = parsed, range.contains(bytes) else {
             throw invalid(
                 "expected a size from \(range.lowerBound) to \(range.upperBound) bytes",
-                fix: "write a whole number with an optional unit, such as 512, 4KiB or 1MB"
+                fix: parsed == nil
+                    ? "write a whole number with an optional unit, such as 512, 4KiB or 1MB"
+                    : Self.rangeFix
             )
         }
         return bytes

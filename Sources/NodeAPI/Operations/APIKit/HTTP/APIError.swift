@@ -29,6 +29,7 @@ public struct APIError: Error, Sendable, Encodable, Equatable {
     public enum Reason: String, Sendable, Encodable {
         case notSecured = "not_secured"
         case tenantSuspended = "tenant_suspended"
+        case clusterAdminRequired = "cluster_admin_required"
     }
 
     public var code: Code

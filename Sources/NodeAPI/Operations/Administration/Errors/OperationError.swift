@@ -143,6 +143,7 @@ extension OperationError {
     private static func describe(_ refusal: MetadataRefusal) -> (Kind, String)? {
         switch refusal {
         case .notFounded: (.unavailable, "the cluster is still starting; retry")
+        case .placement(.invalidRegions): (.invalid, PlacementProblem.invalidRegions.description)
         case .placement(let problem): (.failedPrecondition, describe(problem: problem))
         case .tenancy(let error): describe(tenancy: error)
         case .nameTaken(let keyspace):
