@@ -16,8 +16,8 @@ from harness.tiering import local_start
 
 FLAGS = ["--record-memory-bytes", "8MiB"]
 
-# A batch of 48 KiB or more stays in a journal file, and a smaller one is copied to its segment.
-REFERENCED, COPIED = 100_000, 20_000
+# A batch of 48 KiB or more stays in a journal file, and one below 8 KiB is copied to its segment.
+REFERENCED, COPIED = 100_000, 8_000
 
 
 def marker(number):
@@ -260,7 +260,7 @@ def test_a_lost_abort_marker_hides_no_later_transaction(make_cluster):
         producer.produce("orders", value)
         producer.flush()
         end()
-    filler = [os.urandom(COPIED) for _ in range(800)]
+    filler = [os.urandom(COPIED) for _ in range(2_000)]
     produce(cluster, "orders", filler, {"batch.num.messages": 1})
     wait_until(lambda: holds_record(node, filler[100]), "a flush")
     node.stop()
@@ -278,10 +278,10 @@ def test_an_only_replica_corrects_its_references(make_cluster):
     (node,) = cluster.nodes
     records = [
         marker(number) + os.urandom(REFERENCED if number < 160 and number % 2 else COPIED)
-        for number in range(800)
+        for number in range(2_000)
     ]
     produce(cluster, create_topic(cluster, "orders"), records, {"batch.num.messages": 1})
-    wait_until(lambda: holds_record(node, marker(200)), "a flush")
+    wait_until(lambda: holds_record(node, marker(300)), "a flush")
     node.stop()
     path = min(find_paths(node.data, "*.refs"))
     for position in (30, path.stat().st_size - 9):
@@ -371,7 +371,7 @@ def test_only_its_own_tenant_is_told_of_a_loss(make_cluster):
     tenants = with_admin_api(make_cluster(1, secured=True, start=False, flags=FLAGS))
     (node,) = tenants.cluster.nodes
     acme, other = tenants.create_tenant("acme"), tenants.create_tenant("other")
-    records = [marker(number) + os.urandom(COPIED) for number in range(800)]
+    records = [marker(number) + os.urandom(COPIED) for number in range(2_000)]
     produce(acme, create_topic(acme, "orders"), records, {"batch.num.messages": 1})
     wait_until(lambda: holds_record(node, marker(40)), "a flush")
     flip_record(node, marker(20))

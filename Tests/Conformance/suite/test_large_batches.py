@@ -80,6 +80,33 @@ def test_batches_are_written_once_and_freed_by_topic(make_cluster, kind):
     assert "corrupt" not in node.log
 
 
+@pytest.mark.parametrize("kind", ["plain", pytest.param("encrypted", marks=pytest.mark.long)])
+def test_a_busy_journal_keeps_small_batches_unless_it_is_encrypted(make_cluster, kind):
+    cluster, node = make_node(make_cluster, kind)
+    cluster.start()
+    topics = [create_topic(cluster, name) for name in ("kept", "deleted")]
+    records = [b"%04d" % number * 4_000 for number in range(1_100)]
+    producer = Producer(cluster.kafka_config({"batch.num.messages": 1}))
+    for record in records:
+        for topic in topics:
+            producer.produce(topic, record)
+    assert producer.flush(120) == 0
+    if kind == "encrypted":
+        wait_until(lambda: allocated(node, "segments/*") > TOPIC_BYTES, "copies")
+        assert not find_paths(node.data, "*.refs")
+        return
+    wait_until(lambda: allocated(node, "records-*") > TOPIC_BYTES / 2, "released files to be kept")
+    assert allocated(node, "segments/*") < TOPIC_BYTES / 2
+    files = find_paths(node.data, "records-*")
+    before = sum(allocated(node, path.name) for path in files)
+    cluster.cli("topic", "delete", "deleted", "--yes")
+    cluster.cli("trash", "purge", "deleted", "--yes")
+    wait_until(lambda: sum(allocated(node, path.name) for path in files) < before * 0.7, "holes")
+    node.kill()
+    node.start()
+    assert values(cluster, "kept") == records
+
+
 def test_holes_wait_for_the_batches_that_a_socket_holds(make_cluster):
     cluster, node = make_node(make_cluster, "plain")
     cluster.start()

@@ -290,7 +290,7 @@ def test_an_encrypted_and_compacted_topic_is_repaired(make_cluster, tmp_path, is
     own, other, _ = cluster.nodes
     cluster.cli("cluster", "config", "set", "log.retention.check.interval.ms=1000")
     create_topic(cluster, "orders")
-    records = [(b"%d" % number, os.urandom(COPIED)) for number in range(800)]
+    records = [(b"%d" % number, os.urandom(COPIED)) for number in range(2_000)]
     changes = [(key, b"new" if int(key) % 4 else None) for key, _ in records[::2]]
     produce(cluster, "orders", records, {"batch.num.messages": 1})
     wait_until(lambda: find_paths(other.data, "segments/*.log"), f"{other} to flush")

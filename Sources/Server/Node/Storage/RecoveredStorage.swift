@@ -49,7 +49,7 @@ struct RecoveredStorage: Sendable {
             settings.values.responseBytesMax,
             configuration.frontSettings.limits.loadedBytesMin
         )
-        settings.referencedBytesMin = ExtentPolicy().payloadBytesMin
+        settings.referencedBytesMin = ExtentPolicy().smallPayloadBytesMin
         settings.diskReserveBytes = layout.reserveBytes
         settings.batchDelayNanoseconds = 2_000_000
         settings.apply(configuration.raftTiming)

@@ -33,6 +33,9 @@ struct RecoveryPlan: Sendable {
         }
         var policy = ExtentPolicy()
         policy.holesFreeSpace = try directory.holesFreeSpace()
+        // Small payloads get up to 2% of the memory, and none where they would share encrypted records.
+        let affordable = cipher == nil ? configuration.memory.totalBytes / 1024 / shardCount : 0
+        policy.smallReferencesMax = min(policy.smallReferencesMax, affordable)
         if try device(of: shard.journalFolder) != device(of: shard.groupsFolder) {
             policy.payloadBytesMin = .max
         }

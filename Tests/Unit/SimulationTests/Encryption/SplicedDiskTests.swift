@@ -35,6 +35,36 @@ import Testing
         #expect(before > 100_000 && abs(3 * story.keptBytes - 2 * before) < before / 10)
     }
 
+    @Test func smallPayloadsStayOnlyInLongBatchesAndBelowTheirLimit() throws {
+        let story = try SplicedStory(seed: 0) {
+            ($0.payloadBytesMin, $0.smallPayloadBytesMin, $0.smallReferencesMax) = (2_000, 500, 3)
+        }
+        func copiedBytes(of lengths: [Int]) throws -> Int {
+            let before = story.contents[0].isEmpty ? 0 : story.rig.stored(story.path(0)).count
+            try story.append(0, lengths: lengths)
+            return story.rig.stored(story.path(0)).count - before - lengths.count * "stamp".count
+        }
+        #expect(try copiedBytes(of: [900]) == 900)
+        #expect(try copiedBytes(of: [900, 100, 900, 900]) == 100)
+        #expect(try copiedBytes(of: [900, 3_000]) == 900)
+        try story.releaseAll()
+        #expect(try story.wrongSegments() == [])
+    }
+
+    @Test(arguments: [false, true]) func manyHolesAreMadeInSteps(isErasing: Bool) throws {
+        let story = try SplicedStory(seed: 0)
+        for number in 0..<40 { try story.append(number % 2, lengths: [500]) }
+        try story.releaseAll()
+        let (before, ledger) = (story.keptBytes, try #require(story.disk.ledger))
+        try story.delete(1)
+        if isErasing { ledger.beginErasure() }
+        #expect(try story.disk.reclaim())
+        #expect(story.keptBytes > before * 3 / 4 && ledger.isErased != isErasing)
+        while try story.disk.reclaim() {}
+        let referenced = story.contents[0].count { $0 != 0 } - 20 * "stamp".count
+        #expect(try story.keptBytes == referenced && ledger.isErased && story.wrongSegments() == [])
+    }
+
     @Test func anErasureLeavesOnlyReferencedBytes() throws {
         let story = try SplicedStory(seed: 0, filled: true, blockBytes: 4_096)
         try story.delete(1)
@@ -164,11 +194,14 @@ private final class SplicedStory {
         seed: UInt64,
         filled isFilled: Bool = false,
         blockBytes: Int = 1,
-        holesFreeSpace: Bool = true
+        holesFreeSpace: Bool = true,
+        adjust: (inout ExtentPolicy) -> Void = { _ in }
     ) throws {
         var policy = ExtentPolicy()
         (policy.payloadBytesMin, policy.percentMin) = (30, 0)
         (policy.blockBytes, policy.holesFreeSpace) = (blockBytes, holesFreeSpace)
+        policy.holesAtOnce = 1
+        adjust(&policy)
         self.policy = policy
         let rig = Rig(seed: seed)
         let (journal, disk, _) = try Self.open(rig, policy, isEncrypted: seed % 2 == 1)

@@ -24,6 +24,9 @@ struct ExtentCleaner<Storage: Disk> {
         /// A failed read or a lack of space has left some of the garbage.
         case incomplete
 
+        /// These gaps are left for another call, so that flushes need not wait for all of them.
+        case interrupted(rest: [Range<Int>])
+
         /// Nothing was changed, because consumers are being sent bytes of the file.
         case inUse
 
@@ -55,8 +58,10 @@ struct ExtentCleaner<Storage: Disk> {
             if mayRewrite, try rewrite(file, of: size, keeping: garbage) { return .complete }
             return garbage.isUrgent ? .incomplete : .inUse
         }
-        var isComplete = !needsRewrite
-        for gap in gaps {
+        var (isComplete, holesLeft) = (!needsRewrite, policy.holesAtOnce)
+        for (number, gap) in gaps.enumerated() {
+            if isComplete, holesLeft == 0 { return .interrupted(rest: Array(gaps[number...])) }
+            if garbage.isExact || gap.count > JournalLimits.framingBytesMax { holesLeft -= 1 }
             switch try punch(gap, in: file, isExact: garbage.isExact) {
             case .punched: break
             case .incomplete: isComplete = false

@@ -21,6 +21,9 @@ public final class ExtentFiles<Storage: Disk> {
     /// The sizes that `check` has seen; a journal file keeps its size.
     private var sizes: [UInt64: Int] = [:]
 
+    /// Whether a file of the ledger's current round was only partly cleaned.
+    private var isInterrupted = false
+
     /// `directory`, `cipher` and `ledger` are the journal's.
     public init(
         on disk: Storage,
@@ -109,11 +112,16 @@ public final class ExtentFiles<Storage: Disk> {
     /// Frees unreferenced space in a few files, and returns whether more may be left.
     public func reclaim() throws(DiskError) -> Bool {
         for _ in 0..<JournalLimits.filesReclaimedAtOnce {
-            guard let ledger, let garbage = ledger.takeGarbage() else { return false }
+            guard let ledger, let garbage = ledger.takeGarbage() else {
+                return exchange(&isInterrupted, with: false)
+            }
             do throws(DiskError) {
                 switch try free(garbage, by: ledger.policy) {
                 case .complete: ledger.didClean(garbage, isComplete: true)
                 case .incomplete: ledger.didClean(garbage, isComplete: false)
+                case .interrupted(let rest):
+                    ledger.didClean(garbage, isComplete: true, rest: rest)
+                    isInterrupted = true
                 case .inUse: ledger.postpone(garbage)
                 }
             } catch .full {

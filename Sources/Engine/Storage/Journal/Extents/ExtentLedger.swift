@@ -1,27 +1,5 @@
 internal import Synchronization
 
-/// Decides which payloads of a journal may be referenced instead of copied.
-public struct ExtentPolicy: Sendable {
-    /// The smallest payload; smaller ones would fragment both reads and free space.
-    ///
-    /// A producer with the common `batch.size` of 64 KiB sends batches just below that size.
-    public var payloadBytesMin = 48 << 10
-
-    /// The share of a file that such payloads must fill, because a referenced file is not recycled.
-    public var percentMin = 50
-
-    /// The most references to one journal, at up to 20 bytes of memory each.
-    public var referencesMax = 2_000_000
-
-    /// The unit in which space is freed.
-    public var blockBytes = 4 << 10
-
-    /// Whether the file system frees the space of a hole; if not, mostly dead files are rewritten.
-    public var holesFreeSpace = true
-
-    public init() {}
-}
-
 /// Tracks which bytes of a shard's journal files are referenced by other files (docs/design/streams.md).
 ///
 /// The journal's thread offers synced payloads and releases files. The snapshot thread claims payloads
@@ -58,6 +36,9 @@ public final class ExtentLedger: Sendable {
 
         var liveBytes: Int { referenced.reduce(0) { $0 + $1.count } }
     }
+
+    /// The owner of gaps that wait to be freed, and were never referenced.
+    private static let noOwner: UInt32 = 0
 
     private struct Claim {
         let range: Range<UInt32>
@@ -113,7 +94,7 @@ public final class ExtentLedger: Sendable {
         /// The released files that may have garbage.
         var changed: Set<UInt64> = []
 
-        /// The files whose garbage is in use, until the current round of `takeGarbage` ends.
+        /// The files whose garbage is in use or partly freed, until the current round of `takeGarbage` ends.
         var postponed: Set<UInt64> = []
 
         /// The corrupt files whose owners have not been reported yet.
@@ -164,6 +145,12 @@ public final class ExtentLedger: Sendable {
 extension ExtentLedger {
     func addRecovered(_ number: UInt64) {
         state.withLock { $0.tracked[number] = File(isRecovered: true) }
+    }
+
+    /// The smallest payload that is worth offering now.
+    var offeredBytesMin: Int {
+        state.withLock { $0.claimCount } < policy.smallReferencesMax
+            ? min(policy.smallPayloadBytesMin, policy.payloadBytesMin) : policy.payloadBytesMin
     }
 
     /// Offers payloads of one file, which must be durable.
@@ -298,15 +285,26 @@ extension ExtentLedger {
     func didDelete(_ number: UInt64) { state.withLock { $0.tracked[number] = nil } }
 
     /// Garbage that is left waits for the file's next change or erasure.
-    func didClean(_ garbage: Garbage, isComplete: Bool) {
+    ///
+    /// The `rest` of the gaps was not attempted, and is left for the next round.
+    func didClean(_ garbage: Garbage, isComplete: Bool, rest: [Range<Int>] = []) {
         state.withLock { state in
             state.tracked[garbage.file]?.isTrimmed = isComplete
             state.tracked[garbage.file]?.postponements = 0
             if isComplete, let claims = state.tracked[garbage.file]?.claims {
                 let kept = claims.filter { !garbage.deadOwners.contains($0.owner) }
-                state.tracked[garbage.file]?.claims = kept
+                // Dead claims keep the rest on record, and a former owner's readers may still send it.
+                let owner = garbage.deadOwners.max() ?? Self.noOwner
+                let dead = rest.map {
+                    Claim(
+                        range: UInt32($0.lowerBound)..<UInt32(clamping: $0.upperBound),
+                        owner: owner
+                    )
+                }
+                state.tracked[garbage.file]?.claims = kept + dead
             }
-            guard garbage.isExact else { return }
+            if !rest.isEmpty { state.postponed.insert(garbage.file) }
+            guard garbage.isExact, rest.isEmpty else { return }
             state.tracked[garbage.file]?.erasure = isComplete ? .done : .requested
         }
     }
@@ -358,7 +356,8 @@ extension ExtentLedger {
         }
         if deadEnd > liveEnd { garbage.gaps.append(liveEnd..<Int.max) }
         // The sockets of an earlier process can outlive it.
-        garbage.mayBeInUse = !garbage.deadOwners.isEmpty || file.isRecovered && !file.isTrimmed
+        garbage.mayBeInUse =
+            garbage.deadOwners.contains { $0 != noOwner } || file.isRecovered && !file.isTrimmed
         return garbage
     }
 }

@@ -18,10 +18,10 @@ struct ExtentOffers {
         at position: Int,
         in file: FileHeader
     ) {
-        let bytesMin = ledger.policy.payloadBytesMin
-        guard bodyBytes >= bytesMin, position + bodyBytes <= JournalLimits.extentEndMax else {
-            return
-        }
+        guard bodyBytes >= ledger.policy.payloadBytesMin,
+            position + bodyBytes <= JournalLimits.extentEndMax
+        else { return }
+        let bytesMin = ledger.offeredBytesMin
         if filled.file != file.number { filled = (file.number, 0) }
         var end = bodyBytes
         for entry in entries.reversed() {
