@@ -22,7 +22,7 @@ struct AppendPlanner {
     private static let activeNanoseconds: UInt64 = 200_000_000
 
     /// A backlog is written in about this many slices at most, so that producers do not time out.
-    private static let slicesPerBacklogMax = 32
+    private static let slicesPerBacklogMax = 128
 
     var activity = CoordinationActivity()
     var slice = BulkSlice()
