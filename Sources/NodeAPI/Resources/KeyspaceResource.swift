@@ -94,7 +94,7 @@ public struct KeyspaceResource: DeclaredResource, CollectedResource, Equatable {
 
 extension KeyspacePolicy {
     /// Nil if the names and the number of its regions are valid.
-    public var regionProblem: String? {
+    var regionProblem: String? {
         let names = regions + (leaderRegion.isEmpty ? [] : [leaderRegion])
         return regions.count <= PlacementPolicy.regionsMax && names.allSatisfy(RegionName.isValid)
             ? nil : PlacementProblem.invalidRegions.description

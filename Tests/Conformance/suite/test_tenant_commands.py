@@ -142,13 +142,14 @@ def test_a_used_up_connections_quota_is_reported(tenants, name):
     client, brokers = AdminClient(admin.kafka_config()), tenants.cluster.brokers()
     erin = tenants.certificate("initech/erin")
     # Each command asks for metadata on one connection, and needs another one to the same node.
-    for words in (("produce", name, "two"), ("consume", name)):
+    # The producer has sent its batch when that is closed, so it cannot know the outcome.
+    for code, words in ((124, ("produce", name, "two")), (1, ("consume", name))):
 
-        def is_reported(words=words):
+        def is_reported(code=code, words=words):
             leader = brokers[wait_for_leaders(client, name)[0].leader]
             flags = [*erin.connection_flags("kafka", leader), "--timeout", "2"]
             done = run(MARTLET, *words, *flags, check=False, timeout=25)
-            return done.returncode == 1 and "'connections' quota is probably used up" in done.stderr
+            return done.returncode == code and "'connections' quota is probably used up" in done.stderr
 
         # The node may not have released the previous command's connection yet, or may no longer lead.
         wait_until(is_reported, f"the error of {words[0]}")

@@ -18,7 +18,8 @@ package struct KafkaOptions: ParsableArguments {
     /// A broker closes a connection beyond a quota at its first request, and Kafka has no error for that.
     package static let connectionRejected = KafkaClientError.refused(
         .policyViolation,
-        "the broker closes every new connection; a 'connections' quota is probably used up"
+        "the broker closed the connection at once; unless it is stopping, "
+            + "a 'connections' quota is probably used up"
     )
 
     /// Connects and runs `body`, converting client errors to messages and exit codes.

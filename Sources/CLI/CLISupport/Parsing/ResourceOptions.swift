@@ -59,9 +59,6 @@ package struct FieldOptions<Source: OptionFields>: ParsableArguments, CustomRefl
 
     package mutating func validate() throws {
         for (name, run) in conversions { values[name] = try run() }
-        let leader: String = values["leader_region"]?.string ?? ""
-        let policy = KeyspacePolicy(regions: names("regions"), leaderRegion: leader)
-        if let problem = policy.regionProblem { throw ValidationError(problem) }
     }
 
     /// The values of a repeatable option.

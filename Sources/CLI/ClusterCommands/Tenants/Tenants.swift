@@ -57,7 +57,7 @@ struct Tenants: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var etcd: AdminOptions
 
         func run() async throws {
-            let new = try fields.resource([:])
+            let new = try fields.tenant
             let quotas = try QuotaArgument.limits(quota)
             try await etcd.withClient { client, _ in
                 let tenant = try await client.createTenant(
@@ -159,7 +159,7 @@ struct Tenants: AsyncParsableCommand {
         }
 
         func run() async throws {
-            let given = try fields.resource([:])
+            let given = try fields.tenant
             let (admins, regions) = (noAdmins ? [] : given.admins, allRegions ? [] : given.regions)
             try await etcd.withClient { client, _ in
                 if confirmation.previews {
@@ -345,5 +345,19 @@ extension TenantSummary {
             cause: "the default tenant is permanent, and its admins administer the cluster",
             fix: "name another tenant: martlet tenant list"
         )
+    }
+}
+
+extension FieldOptions<OptionalFields<TenantResource>> {
+    fileprivate var tenant: TenantResource {
+        get throws {
+            let tenant: TenantResource = try resource([:])
+            do throws(ManifestError) {
+                try tenant.validate()
+            } catch {
+                throw ValidationError(error.message)
+            }
+            return tenant
+        }
     }
 }
