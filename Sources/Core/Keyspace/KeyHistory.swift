@@ -188,6 +188,17 @@ extension KeyHistory {
 
     /// Replaces the version, because copies of the keyspace on other threads share it.
     mutating func replaceValue(of version: KeyVersion, with value: VersionValue) {
+        let replacement = replaceInLog(version, with: value)
+        guard newest.value(of: replacement.key) === version else { return }
+        newest.set(replacement.key, to: replacement)
+    }
+
+    /// Suffices for a superseded version, which `newest` does not hold.
+    @discardableResult
+    private mutating func replaceInLog(
+        _ version: KeyVersion,
+        with value: VersionValue
+    ) -> KeyVersion {
         // The key may share the buffer of the request that carried the value. Versions are evicted
         // oldest first, so the predecessor usually has a copy of the key that both can use.
         let key = (predecessor(of: version) ?? version).key.compacted
@@ -201,9 +212,9 @@ extension KeyHistory {
             ancestry: version.ancestry
         )
         log.modify(version.position) { $0 = replacement }
-        if newest.value(of: key) === version { newest.set(key, to: replacement) }
         residency.count(version, sign: -1)
         residency.count(replacement, sign: 1)
+        return replacement
     }
 
     mutating func evictOldest(before end: ChangePosition, byteCount: Int, stepsMax: Int) -> Bool {
@@ -247,7 +258,7 @@ extension KeyHistory {
                 return true
             }
         }
-        for old in victims { replaceValue(of: old, with: .evicted(old.value.digest)) }
+        for old in victims { replaceInLog(old, with: .evicted(old.value.digest)) }
         residency.supersededPosition = isDone ? max(next, end) : next
         return isDone
     }
