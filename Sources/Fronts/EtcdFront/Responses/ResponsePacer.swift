@@ -39,9 +39,16 @@ final class ResponsePacer {
 
     /// Whether a reply may be queued whole; many clients that each leave one unread would exceed any budget.
     func admitsWholeReply(for client: Client) -> Bool {
-        admits(client)
-            && registry.responses.available(to: client.holder) > -registry.responseBytesMax / 2
+        admits(client) && !isOverdrawn(by: client.holder)
     }
+
+    /// Whether replies, which cannot pause, have taken the holder beyond its share by half of the budget.
+    func isOverdrawn(by holder: BudgetHolder) -> Bool {
+        registry.responses.available(to: holder) <= -registry.responseBytesMax / 2
+    }
+
+    /// Whether all holders together have twice the budget.
+    var isOverrun: Bool { registry.responses.usedBytes > 2 * registry.responseBytesMax }
 
     /// Whether a small event may go ahead of the large ones that wait.
     func admitsSmallEvent(for client: Client) -> Bool {

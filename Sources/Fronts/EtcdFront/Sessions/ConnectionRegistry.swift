@@ -97,20 +97,25 @@ final class ConnectionRegistry {
     /// Writes the output of every connection that has some.
     func flush() {
         flushList.flushAll()
-        if responses.usedBytes > 2 * responseBytesMax { evictLargest() }
+        // Forwarded replies cannot wait for room, so their readers get no time to catch up.
+        if pacer.isOverrun {
+            let unread = all.filter {
+                !$0.isDirect && $0.charges.queuedBytes > Limits.smallOutputBytes
+            }
+            evict(unread, while: pacer.isOverdrawn)
+        }
         if pacer.resumeWaiting() { flushList.flushAll() }
     }
 
-    /// Forwarded replies cannot wait for room, so their readers get no time to catch up.
-    private func evictLargest() {
-        let unread = all.filter { !$0.isDirect && $0.charges.queuedBytes > Limits.smallOutputBytes }
-        for connection in unread.sorted(by: { $0.charges.queuedBytes > $1.charges.queuedBytes })
-        where responses.available(to: connection.charges.holder) < -responseBytesMax / 2 {
+    /// Closes those with the most unread first, as long as their holder must make room.
+    private func evict(_ candidates: [ClientConnection], while mustYield: (BudgetHolder) -> Bool) {
+        for connection in candidates.sorted(by: { $0.charges.queuedBytes > $1.charges.queuedBytes })
+        where mustYield(connection.charges.holder) {
             connection.evict()
         }
     }
 
-    /// Runs the connections' timeouts, and closes stalled ones, largest first, while their share is short.
+    /// Runs the connections' timeouts, and closes stalled ones while their share is short.
     func tick() {
         var stalled: [ClientConnection] = []
         let mustEvict = ConnectionSlot.mustEvict(from: budgets.tenantConnections)
@@ -121,9 +126,6 @@ final class ConnectionRegistry {
             }
             if connection.charges.isStalled { stalled.append(connection) }
         }
-        for connection in stalled.sorted(by: { $0.charges.queuedBytes > $1.charges.queuedBytes })
-        where pacer.isShort(for: connection.charges.holder) {
-            connection.evict()
-        }
+        evict(stalled, while: pacer.isShort)
     }
 }
