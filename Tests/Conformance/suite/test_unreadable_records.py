@@ -20,7 +20,7 @@ def cluster(make_module_cluster):
     """One node with the topic `orders`, in which only the record at offset DAMAGED cannot be read."""
     cluster = make_module_cluster(1, flags=["--record-memory-bytes", "8MiB", "--admin-api", "anonymous"])
     (node,) = cluster.nodes
-    records = [(b"%d" % number, b"order-%04d:" % number + os.urandom(20_000)) for number in range(800)]
+    records = [(b"%d" % number, b"order-%04d:" % number + os.urandom(8_000)) for number in range(2_000)]
     produce(cluster, create_topic(cluster, "orders"), records, {"batch.num.messages": 1})
     wait_until(lambda: holds_record(node, b"order-0040:"), "a flush")
     node.stop()
@@ -49,7 +49,7 @@ def test_a_command_prints_the_records_before_them_and_fails(cluster, command):
     assert "partition 0 of 'orders' cannot be read" in done.stderr and "martlet doctor" in done.stderr
     if command.startswith("queue"):
         described = martlet(cluster, "queue", "describe", command.split()[2], "-o", "json")
-        assert json.loads(described.stdout)["lag"] == 800 - DAMAGED
+        assert json.loads(described.stdout)["lag"] == 2_000 - DAMAGED
 
 
 @pytest.mark.long

@@ -33,7 +33,7 @@ public enum SegmentLimits {
     /// second.
     public static let bytesCompactedAtOnce = 32 << 20
 
-    /// The most that is read of a reference file, far above the 60 KiB of a full segment.
+    /// The most that is read of a reference file, far above the 480 KiB of a full segment.
     static let referenceFileBytesMax = 64 << 20
 
     /// The read size for scanning a whole segment.

@@ -27,6 +27,14 @@ import Testing
         }
     }
 
+    @Test func aSmallReferenceLeavesItsLargeNeighboursInTheFile() throws {
+        let story = try ReferenceStory(payloadBytesMin: 100)
+        let parts = try story.fetch(from: 0, bytesMax: 1 << 20).parts
+        let isSame = story.contents(of: parts) == ByteSlices(story.batches.map(\.stamped)).joined
+        #expect(isSame && parts.count { $0.file != nil } == 6)
+        #expect(try story.log().bytes.count < 300)
+    }
+
     @Test func eachByteIsReadOnceAndAllStampsTogether() throws {
         let (journal, log) = (story.journalFile, try story.log())
         (journal.readCounts, log.readCounts) = ([], [])
@@ -128,9 +136,9 @@ private final class ReferenceStory {
     private static let fileBytes = 600_000
     private static let log = GroupID(9)
 
-    init() throws {
+    init(payloadBytesMin: Int = 30_000) throws {
         var policy = ExtentPolicy()
-        (policy.payloadBytesMin, policy.percentMin) = (30_000, 0)
+        (policy.payloadBytesMin, policy.percentMin) = (payloadBytesMin, 0)
         ledger = ExtentLedger(policy)
         var settings = JournalSettings()
         (settings.ledger, settings.fileBytes) = (ledger, Self.fileBytes)

@@ -50,7 +50,7 @@ public final class ExtentFiles<Storage: Disk> {
         leaving sizes: ClosedRange<Int>?
     ) throws(DiskError) -> [FilePart] {
         try collect(extents) { (run, file) throws(DiskError) -> [FilePart] in
-            guard cipher == nil, let sizes, run.allSatisfy({ sizes.contains($0.byteCount) }),
+            guard cipher == nil, let sizes, run.contains(where: { sizes ~= $0.byteCount }),
                 let lent = disk.lend(file)
             else {
                 // A decrypted slice would keep other entries in memory, which no budget counts.
@@ -58,6 +58,11 @@ public final class ExtentFiles<Storage: Disk> {
             }
             var parts: [FilePart] = []
             for extent in run {
+                guard sizes ~= extent.byteCount else {
+                    guard let bytes = try read(extent, from: file) else { break }
+                    parts.append(.read(bytes))
+                    continue
+                }
                 let range = extent.storedRange(under: nil)
                 guard let checksum = try disk.checksum(of: range, in: file) else { break }
                 let bytes = FileBytes(leaving: range.count, at: range.lowerBound, of: lent)
