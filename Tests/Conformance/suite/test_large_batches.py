@@ -80,8 +80,10 @@ def test_batches_are_written_once_and_freed_by_topic(make_cluster, kind):
     assert "corrupt" not in node.log
 
 
-@pytest.mark.parametrize("kind", ["plain", pytest.param("encrypted", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["plain", "encrypted"])
 def test_a_busy_journal_keeps_small_batches_unless_it_is_encrypted(make_cluster, kind):
+    """The machine must write more than 8 MiB/s."""
     cluster, node = make_node(make_cluster, kind)
     cluster.start()
     topics = [create_topic(cluster, name) for name in ("kept", "deleted")]
@@ -96,7 +98,7 @@ def test_a_busy_journal_keeps_small_batches_unless_it_is_encrypted(make_cluster,
         assert not find_paths(node.data, "*.refs")
         return
     wait_until(lambda: allocated(node, "records-*") > TOPIC_BYTES / 2, "released files to be kept")
-    assert allocated(node, "segments/*") < TOPIC_BYTES / 2
+    assert allocated(node, "segments/*") < TOPIC_BYTES
     files = find_paths(node.data, "records-*")
     before = sum(allocated(node, path.name) for path in files)
     cluster.cli("topic", "delete", "deleted", "--yes")

@@ -51,6 +51,26 @@ import Testing
         #expect(node.appended.first?.entries.last?.group == .defaultKeyspace)
     }
 
+    @Test func onlyASustainedRateCountsAsLoad() throws {
+        var settings = ShardSettings()
+        settings.loadedBytesPerSecond = 20_000
+        let cluster = ShardCluster(nodes: 1, settings: settings)
+        cluster.createTopic(partitions: 1, replicas: 1, at: 1)
+        let node = cluster[1]
+        let partition = try #require(node.shard.engine.replicas.map(\.id).max())
+        func isUnderLoad(afterBatches count: Int) -> Bool? {
+            for _ in 0..<count {
+                cluster.produce(1, to: partition, at: 1)
+                cluster.settle()
+            }
+            return node.appended.last?.isUnderLoad
+        }
+        #expect(isUnderLoad(afterBatches: 2) == false)
+        #expect(isUnderLoad(afterBatches: 50) == true)
+        cluster.tick(200)
+        #expect(isUnderLoad(afterBatches: 2) == false)
+    }
+
     @Test func aFollowersRepliesCostItNoTurns() {
         let cluster = ShardCluster(nodes: 3)
         cluster.createTopic(partitions: 2, replicas: 3, at: 1)

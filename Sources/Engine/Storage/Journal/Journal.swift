@@ -140,6 +140,7 @@ public final class Journal<Storage: Disk> {
     public func append(_ batch: JournalBatch) throws(StorageError) {
         try checkAlive()
         if lastBatches.droppedCount > 0 { try beginAnew(groupsIn: batch) }
+        offers?.isUnderLoad = batch.isUnderLoad
         try writeRolling(RecordCodec.encode(batch), entries: batch.entries)
         record(batch)
     }

@@ -131,6 +131,9 @@ public struct JournalBatch: Sendable, Equatable {
     public var damageStatuses: [DamageStatus] = []
     public var entries: [JournalEntry] = []
 
+    /// Whether the node writes so much that small payloads are worth referring to; it is not stored.
+    public var isUnderLoad = false
+
     /// The links of a decoded batch; the journal generates them when it writes.
     var links: [JournalLink] = []
 

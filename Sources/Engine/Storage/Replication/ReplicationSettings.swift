@@ -49,6 +49,8 @@ public struct ReplicationSettings: Sendable {
     public var appendLagTicks = 10
 
     /// The positive rate of a node's appends from which their lag, or late ticks, are put down to load.
+    ///
+    /// Above it, small batches stay in the journal too.
     public var loadedBytesPerSecond = 8 << 20
 
     /// The delay before a write is retried on a full disk.

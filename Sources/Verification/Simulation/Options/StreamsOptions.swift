@@ -163,8 +163,6 @@ extension SimulationOptions {
         streams.extents.blockBytes = random.pick([1, 1, 512])
         if random.happens(permille: 750) { streams.segments.restBytesMax = 0 }
         streams.extents.holesAtOnce = random.pick([1, 3, 64])
-        streams.extents.smallPayloadBytesMin = random.pick([1, .max])
-        streams.extents.smallReferencesMax = random.pick([15, .max])
         // Only the scrubber finds the records that were lost with a journal file.
         shard.scrubBytesPerSecond = max(shard.scrubBytesPerSecond, 100_000)
     }

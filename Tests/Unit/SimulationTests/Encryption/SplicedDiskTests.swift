@@ -35,7 +35,7 @@ import Testing
         #expect(before > 100_000 && abs(3 * story.keptBytes - 2 * before) < before / 10)
     }
 
-    @Test func smallPayloadsStayOnlyInLongBatchesAndBelowTheirLimit() throws {
+    @Test func smallPayloadsStayOnlyUnderLoadAndBelowTheirLimit() throws {
         let story = try SplicedStory(seed: 0) {
             ($0.payloadBytesMin, $0.smallPayloadBytesMin, $0.smallReferencesMax) = (2_000, 500, 3)
         }
@@ -44,7 +44,8 @@ import Testing
             try story.append(0, lengths: lengths)
             return story.rig.stored(story.path(0)).count - before - lengths.count * "stamp".count
         }
-        #expect(try copiedBytes(of: [900]) == 900)
+        #expect(try copiedBytes(of: [900, 900, 900]) == 2_700)
+        story.isUnderLoad = true
         #expect(try copiedBytes(of: [900, 100, 900, 900]) == 100)
         #expect(try copiedBytes(of: [900, 3_000]) == 900)
         try story.releaseAll()
@@ -180,6 +181,7 @@ private final class SplicedStory {
 
     let rig: Rig
     private(set) var disk: Spliced
+    var isUnderLoad = false
 
     /// The synced bytes of each group's segment, as a manifest would list them.
     private(set) var contents: [[UInt8]] = [[], [], []]
@@ -271,6 +273,7 @@ private final class SplicedStory {
 
     private func write(_ payloads: [ByteSlice]) throws -> [JournalEntryID] {
         var batch = JournalBatch()
+        batch.isUnderLoad = isUnderLoad
         for payload in payloads {
             index = index.next
             batch.entries.append(

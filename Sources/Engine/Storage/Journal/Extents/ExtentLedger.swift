@@ -147,8 +147,8 @@ extension ExtentLedger {
         state.withLock { $0.tracked[number] = File(isRecovered: true) }
     }
 
-    /// The smallest payload that is worth offering now.
-    var offeredBytesMin: Int {
+    /// The smallest payload that is worth offering while the node writes much.
+    var bytesMinUnderLoad: Int {
         state.withLock { $0.claimCount } < policy.smallReferencesMax
             ? min(policy.smallPayloadBytesMin, policy.payloadBytesMin) : policy.payloadBytesMin
     }

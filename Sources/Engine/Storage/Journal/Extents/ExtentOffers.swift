@@ -8,6 +8,9 @@ struct ExtentOffers {
     /// The last file with large payloads, and their bytes in it.
     private var filled: (file: UInt64, byteCount: Int) = (0, 0)
 
+    /// See `JournalBatch.isUnderLoad`.
+    var isUnderLoad = false
+
     init(to ledger: ExtentLedger) { self.ledger = ledger }
 
     /// Records a batch whose body was written at `position`; its entries end the body.
@@ -18,10 +21,10 @@ struct ExtentOffers {
         at position: Int,
         in file: FileHeader
     ) {
-        guard bodyBytes >= ledger.policy.payloadBytesMin,
-            position + bodyBytes <= JournalLimits.extentEndMax
-        else { return }
-        let bytesMin = ledger.offeredBytesMin
+        let bytesMin = isUnderLoad ? ledger.bytesMinUnderLoad : ledger.policy.payloadBytesMin
+        guard bodyBytes >= bytesMin, position + bodyBytes <= JournalLimits.extentEndMax else {
+            return
+        }
         if filled.file != file.number { filled = (file.number, 0) }
         var end = bodyBytes
         for entry in entries.reversed() {

@@ -1,13 +1,13 @@
 /// Decides which payloads of a journal may be referenced instead of copied, and how their space is freed.
 public struct ExtentPolicy: Sendable {
-    /// The smallest journal batch with such payloads, and the size from which a payload is large.
+    /// The smallest payload that is referenced at any load.
     ///
     /// A producer with the common `batch.size` of 64 KiB sends batches just below that size.
     public var payloadBytesMin = 48 << 10
 
-    /// The smallest payload that shares a batch of that size; Java's default `batch.size` is 16 KiB.
+    /// The smallest payload that is referenced under load; Java's default `batch.size` is 16 KiB.
     ///
-    /// Small payloads cost more to read and to free in the journal, so only a busy one keeps them.
+    /// Small payloads cost more to read and to free in the journal, and at a low rate copying costs little.
     public var smallPayloadBytesMin = 8 << 10
 
     /// The share of a file that such payloads must fill, because a referenced file is not recycled.

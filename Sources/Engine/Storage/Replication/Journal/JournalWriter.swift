@@ -231,7 +231,7 @@ public final class JournalWriter {
             gatherBacklog(upTo: planner.allowance(forBacklogOf: backlog.byteCount, at: context.now))
         }
         let byteCount = queue.gatheredBytes
-        guard !context.isStopped, let batch = queue.beginAppend(at: context.tick) else { return }
+        guard !context.isStopped, var batch = queue.beginAppend(at: context.tick) else { return }
         if !isRetry {
             precondition(writingMarkers.isEmpty, "the previous append has not finished")
             swap(&queuedMarkers, &writingMarkers)
@@ -239,6 +239,7 @@ public final class JournalWriter {
             planner.beginAppend(byteCount: byteCount, at: context.now)
             load.beginAppend(byteCount: byteCount, at: context.now, context.settings)
         }
+        batch.isUnderLoad = load.isSustained(at: context.now)
         lag.beginAppend(at: context.now)
         context.output.submit(.append(batch))
     }

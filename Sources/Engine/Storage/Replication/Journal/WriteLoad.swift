@@ -20,6 +20,11 @@ public final class WriteLoad: Sendable {
         state.withLock { now < $0.loadedUntil && now >= $0.behindUntil }
     }
 
+    /// Whether appends are half a second ahead of the rate of a loaded node, as no short burst makes them.
+    func isSustained(at now: Instant) -> Bool {
+        state.withLock { now + Self.creditNanosecondsMax / 4 < $0.loadedUntil }
+    }
+
     func beginAppend(byteCount: Int, at now: Instant, _ settings: ReplicationSettings) {
         let credit = UInt64(byteCount * (1_000_000_000 / settings.loadedBytesPerSecond))
         state.withLock {
