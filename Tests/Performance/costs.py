@@ -85,7 +85,7 @@ class CountedCluster(Cluster):
         return counts, seconds
 
     def cli(self, *words, check=True):
-        endpoint = self.leader(300).etcd if "kv" in words else self.nodes[0].kafka
+        endpoint = self.leader(300).etcd if {"kv", "doctor"} & {*words} else self.nodes[0].kafka
         words = [MARTLET, *words, "--endpoints", endpoint, "--timeout", 120]
         return subprocess.run(list(map(str, words)), check=check, stdout=subprocess.DEVNULL, timeout=1800)
 
@@ -95,13 +95,15 @@ def measure(nodes, requests):
     with CountedCluster(nodes).boot(600) as cluster:
         create = ["topic", "create", "bench", "--partitions", 1, "--replicas", nodes]
         eventually(lambda: cluster.cli(*create, check=False).returncode == 0, 120)
+        # The first health report resolves Swift's metadata, which costs as much as 300 puts.
+        cluster.cli("doctor", check=False)
         cluster.tell("instrumentation on")
         for name, words in OPERATIONS.items():
             load = ["bench", *words, "--outstanding", 1, "--count"]
             # Translating new code stalls the nodes, which can cause timeouts or an election.
             eventually(lambda load=load: cluster.cli(*load, 200, check=False).returncode == 0, 600)
             busy, seconds = cluster.count(cluster.cli, *load, requests)
-            idle, idle_seconds = cluster.count(time.sleep, 3)
+            idle, idle_seconds = cluster.count(time.sleep, seconds)
             for kind in TOLERANCES:
                 if not busy[kind]:
                     raise RuntimeError(f"Callgrind counted no {kind}")

@@ -131,7 +131,10 @@ struct CommandPermissions {
     /// Says what the command in `words` needs, and how to grant it; nil if that is not known.
     static func explain(_ denial: Denial, _ error: CLIError, in words: [String]) -> CLIError? {
         guard let line = ParsedCommandLine(words) else { return nil }
-        if !denial.tenantOption.isEmpty, needsClusterAdmin(line) {
+        let namesOtherTenant: Bool = (line.options["--tenant"] ?? []).contains {
+            Hints.option("--tenant", $0) != denial.tenantOption
+        }
+        if !denial.tenantOption.isEmpty, namesOtherTenant || needsClusterAdmin(line) {
             return CLIError(
                 failure: error.failure,
                 cause: "the command needs a cluster admin; \(error.cause)",

@@ -229,6 +229,8 @@ def test_diff_rejects_a_file_that_takes_the_callers_admin_role(tenants, martlet)
     admin = tenants.create_tenant("leaving")
     denied = martlet("diff", "admins: [successor]\n", account=admin, code=77)
     assert "only a cluster admin" in denied and "an admin of the tenant 'default'" in denied
+    denied = martlet("diff", "tenants: [{name: default}]\n", account=admin, code=77)
+    assert "another tenant" in denied and "deny rule" not in denied
 
 
 def test_a_deny_rule_against_the_caller_is_not_answered_with_a_grant(tenants, martlet):

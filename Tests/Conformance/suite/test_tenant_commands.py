@@ -42,6 +42,7 @@ def test_a_tenants_admin_stays_within_its_tenant(acme):
     assert [tenant["name"] for tenant in show(acme, "tenant list")] == ["acme"]
     errors = {acme.cli("tenant", "describe", name, check=False).stderr for name in ("globex", "missing")}
     assert len(errors) == 1 and "permission denied" in errors.pop()
+    fails(acme, 77, "an admin of the tenant 'default'", "quota set --for-user bob watches=5 --tenant globex")
     for line in (
         "quota remove partitions",
         "tenant update acme --all-regions",
@@ -126,7 +127,7 @@ def test_a_read_beyond_a_connections_quota_is_rejected(tenants):
     admin.raw_kafka(node).call_bytes(3, 1, bytes(4))
     for words in (("topic", "list"), ("query", "SELECT * FROM orders")):
         done = admin.cli(*words, node=node, role="kafka", check=False)
-        assert_error(done, 1, "'connections' quota is probably used up")
+        assert_error(done, 69, "'connections' quota is used up")
 
 
 @pytest.mark.long

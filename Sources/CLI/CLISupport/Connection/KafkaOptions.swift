@@ -16,10 +16,9 @@ package struct KafkaOptions: ParsableArguments {
     /// Stands for `connectionLost` before the first response, when nothing can have been written.
     ///
     /// A broker closes a connection beyond a quota at its first request, and Kafka has no error for that.
-    package static let connectionRejected = KafkaClientError.refused(
-        .policyViolation,
-        "the broker closed the connection at once; unless it is stopping, "
-            + "a 'connections' quota is probably used up"
+    package static let connectionRejected = KafkaClientError.unreachable(
+        "the connection closed before its first response: the node is stopping, the network "
+            + "failed, or a 'connections' quota is used up"
     )
 
     /// Connects and runs `body`, converting client errors to messages and exit codes.
@@ -64,8 +63,14 @@ package struct KafkaOptions: ParsableArguments {
         among named: [String],
         _ client: KafkaClient
     ) async -> CommandFailure {
-        let listed = try? await client.metadata(of: nil).topics.compactMap(\.name?.text)
-        let topics: [String] = listed ?? []
+        guard let topics = try? await client.metadata(of: nil).topics.compactMap(\.name?.text)
+        else {
+            return CommandFailure(
+                failure: message,
+                cause: "the topic or the partition does not exist",
+                fix: "martlet topic list"
+            )
+        }
         guard let missing = named.first(where: { !topics.contains($0) }) else {
             return CommandFailure(
                 failure: message,

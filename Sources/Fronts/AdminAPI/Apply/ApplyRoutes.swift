@@ -76,7 +76,8 @@ enum ApplyRoutes {
 extension APIError {
     init(_ error: any Error, in change: Change) {
         self.init(error)
-        let subject = change.kind == .tenant ? "" : "\(change.kind.rawValue) \(change.name) of "
+        let name = change.name.isEmpty ? "" : " \(change.name)"
+        let subject = change.kind == .tenant ? "" : "\(change.kind.rawValue)\(name) of "
         message = "cannot \(change.action) \(subject)tenant \(change.tenant): \(message)"
     }
 }

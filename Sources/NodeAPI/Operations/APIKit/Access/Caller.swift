@@ -129,7 +129,8 @@ public struct Caller: Sendable {
     public func requireClusterAdmin(toUse tenant: String) throws(APIError) {
         guard !permissions.isClusterAdmin else { return }
         audit("UseTenant", "tenant \(tenant)", .denied)
-        throw APIError(.forbidden, "only a cluster admin may name another tenant")
+        let message = "only a cluster admin may name another tenant"
+        throw APIError(.forbidden, message, reason: .clusterAdminRequired)
     }
 
     /// Throws if the audit log has no room for a change by this caller.
