@@ -40,6 +40,13 @@ extension Keyspace {
         return changes
     }
 
+    /// A lower bound on the changes of `revision` and the next `span`, which does not visit them.
+    func changeCount(from revision: Revision, span: Int64) -> Int {
+        let end = ChangePosition.end(of: Revision(revision.number + span))
+        let puts = history.log.liveCount(from: ChangePosition(revision: revision), to: end)
+        return max(puts, Int(span))
+    }
+
     /// Returns a range's changes by following its keys' versions, which skips those of all other keys.
     ///
     /// Each key and version takes one of `steps`; the result is nil if they run out.

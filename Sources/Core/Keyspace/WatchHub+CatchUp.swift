@@ -117,7 +117,9 @@ extension WatchHub {
         _ budget: inout WatchBudget
     ) -> WatchPass? {
         var span = position.number - next.number
-        while span > pace.eventsPerPassMax, next >= keyspace.compactRevision {
+        while span > 0, next >= keyspace.compactRevision,
+            keyspace.changeCount(from: next, span: span) > pace.eventsPerPassMax
+        {
             var steps = pace.eventsPerPassMax
             let end = Revision(next.number + span)
             let found = keyspace.watchChanges(

@@ -140,6 +140,19 @@ import Testing
         }
     }
 
+    /// The history has many changes in few revisions, and each watch is behind the one before it.
+    @Test func watchesFromDifferentRevisionsDoNotEachScanTheHistory() {
+        var bench = WatchBench()
+        let keys = (0..<100).map { ByteSlice("jobs/\($0)") }
+        for _ in 0..<300 { bench.putTogether((0..<100).map { ByteSlice("busy/\($0)") }) }
+        bench.putTogether(keys)
+        for (number, key) in keys.enumerated() {
+            bench.watch(WatchCreateRequest(key: key, startRevision: Int64(200 - 2 * number)))
+        }
+        let changes = bench.collect().flatMap(\.changes)
+        #expect(bench.hub.laggingCount == 0 && changes == keys.map { "put \($0)@302" })
+    }
+
     @Test func aKeyWithMoreChangesThanOneSearchFindsGetsThemAll() {
         var bench = WatchBench()
         bench.hub.pace.eventsPerPassMax = 8
