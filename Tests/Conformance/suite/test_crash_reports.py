@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import MARTLET, ROOT, SUITE, Cluster, run
+from harness import MARTLET, ROOT, SUITE, Cluster, run, wait_until
 from harness.installation import copy_symbols
 
 HANDLER = ROOT / "Sources/Platform/CCrash"
@@ -42,6 +42,9 @@ def test_the_manual_symbolizes_the_crash_of_a_node(tmp_path, log_format):
             for path in Path(f"/proc/{pid}/task").glob("*/comm")
         }
         thread = min(name for name in names if name.startswith("NIO"))
+        # Some generated functions cannot be unwound, so the signal must not hit whatever happens to run.
+        state = Path(f"/proc/{pid}/task/{names[thread]}/status")
+        wait_until(lambda: "sleeping" in state.read_text(), "the event loop to be idle")
         before = datetime.now(UTC) - timedelta(seconds=1)
         assert ctypes.CDLL(None).tgkill(pid, names[thread], signal.SIGILL) == 0
         assert node.process.wait(60) == -signal.SIGILL
