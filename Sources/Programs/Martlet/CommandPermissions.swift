@@ -131,7 +131,7 @@ struct CommandPermissions {
     /// Says what the command in `words` needs, and how to grant it; nil if that is not known.
     static func explain(_ denial: Denial, _ error: CLIError, in words: [String]) -> CLIError? {
         guard let line = ParsedCommandLine(words) else { return nil }
-        let namesOtherTenant: Bool = (line.options["--tenant"] ?? []).contains {
+        let namesOtherTenant: Bool = tenants(namedIn: line).contains {
             Hints.option("--tenant", $0) != denial.tenantOption
         }
         if !denial.tenantOption.isEmpty, namesOtherTenant || needsClusterAdmin(line) {
@@ -177,6 +177,16 @@ struct CommandPermissions {
             fix:
                 "unless '\(denial.listCommand)' shows a deny rule, an admin can grant it: \(grants)"
         )
+    }
+
+    /// By the option, as the subject of a tenant command, or before the slash of a user or keyspace.
+    private static func tenants(namedIn line: ParsedCommandLine) -> [String] {
+        let given: [String] = line.options["--tenant"] ?? []
+        guard let name = line.arguments.first else { return given }
+        if line.pathAndGroups.contains("tenant") { return given + [name] }
+        let isQualified: Bool = line.pathAndGroups.contains { $0 == "user" || $0 == "keyspace" }
+        guard isQualified, let slash = name.firstIndex(of: "/") else { return given }
+        return given + [String(name[..<slash])]
     }
 
     private static func needsClusterAdmin(_ line: ParsedCommandLine) -> Bool {

@@ -42,7 +42,12 @@ def test_a_tenants_admin_stays_within_its_tenant(acme):
     assert [tenant["name"] for tenant in show(acme, "tenant list")] == ["acme"]
     errors = {acme.cli("tenant", "describe", name, check=False).stderr for name in ("globex", "missing")}
     assert len(errors) == 1 and "permission denied" in errors.pop()
-    fails(acme, 77, "an admin of the tenant 'default'", "quota set --for-user bob watches=5 --tenant globex")
+    for line in (
+        "quota set --for-user bob watches=5 --tenant globex",
+        "tenant describe globex",
+        "keyspace create globex/x",
+    ):
+        fails(acme, 77, "an admin of the tenant 'default'", line)
     for line in (
         "quota remove partitions",
         "tenant update acme --all-regions",
