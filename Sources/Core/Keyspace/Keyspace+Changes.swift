@@ -40,11 +40,15 @@ extension Keyspace {
         return changes
     }
 
-    /// A lower bound on the changes of `revision` and the next `span`, which does not visit them.
-    func changeCount(from revision: Revision, span: Int64) -> Int {
-        let end = ChangePosition.end(of: Revision(revision.number + span))
-        let puts = history.log.liveCount(from: ChangePosition(revision: revision), to: end)
-        return max(puts, Int(span))
+    /// The number of changes in the log, or `limit` if there are more.
+    func changeCount(during revisions: ClosedRange<Revision>, upTo limit: Int) -> Int {
+        var count = 0
+        let start = ChangePosition(revision: revisions.lowerBound)
+        history.log.visit(from: start, to: .end(of: revisions.upperBound)) { _, _ in
+            count += 1
+            return count < limit
+        }
+        return count
     }
 
     /// Returns a range's changes by following its keys' versions, which skips those of all other keys.

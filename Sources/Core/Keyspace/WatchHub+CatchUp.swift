@@ -116,18 +116,24 @@ extension WatchHub {
         in keyspace: Keyspace,
         _ budget: inout WatchBudget
     ) -> WatchPass? {
+        let limit = pace.eventsPerPassMax
+        func exceedsPass(_ span: Int64) -> Bool {
+            if span > limit { return true }
+            let revisions = next...Revision(next.number + span)
+            let count = keyspace.changeCount(during: revisions, upTo: limit + 1)
+            budget.comparisons -= count / WatchLimits.countedPerComparison
+            return count > limit
+        }
         var span = position.number - next.number
-        while span > 0, next >= keyspace.compactRevision,
-            keyspace.changeCount(from: next, span: span) > pace.eventsPerPassMax
-        {
-            var steps = pace.eventsPerPassMax
+        while span > 0, next >= keyspace.compactRevision, exceedsPass(span) {
+            var steps = limit
             let end = Revision(next.number + span)
             let found = keyspace.watchChanges(
                 in: KeyRange(range),
                 during: next...end,
                 steps: &steps
             )
-            budget.comparisons -= pace.eventsPerPassMax - steps
+            budget.comparisons -= limit - steps
             if let found {
                 return WatchPass(changes: found, end: end, bytesMax: pace.bytesPerDeliveryMax)
             }

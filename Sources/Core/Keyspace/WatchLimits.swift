@@ -13,6 +13,9 @@ enum WatchLimits {
     /// How much fewer revisions a search by key covers after it has found too many changes.
     static let searchSpanDivisor: Int64 = 16
 
+    /// The changes that can be counted in the time of one comparison.
+    static let countedPerComparison = 8
+
     /// The failed loads that cancel a watch: about half a minute, which leaves time for a repair.
     static let failedLoadsMax = 30
 }

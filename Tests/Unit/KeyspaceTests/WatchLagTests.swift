@@ -141,16 +141,22 @@ import Testing
     }
 
     /// The history has many changes in few revisions, and each watch is behind the one before it.
-    @Test func watchesFromDifferentRevisionsDoNotEachScanTheHistory() {
+    @Test(arguments: [false, true])
+    func watchesFromDifferentRevisionsDoNotEachScanTheHistory(areDeletions: Bool) {
         var bench = WatchBench()
         let keys = (0..<100).map { ByteSlice("jobs/\($0)") }
-        for _ in 0..<300 { bench.putTogether((0..<100).map { ByteSlice("busy/\($0)") }) }
+        for number in 0..<300 { bench.putTogether((0..<100).map { ByteSlice("\(number)/\($0)") }) }
+        for number in 0..<300 where areDeletions {
+            bench.delete(ByteSlice("\(number)/"), to: ByteSlice("\(number)0"))
+        }
         bench.putTogether(keys)
+        let last = bench.keyspace.revision.number
         for (number, key) in keys.enumerated() {
-            bench.watch(WatchCreateRequest(key: key, startRevision: Int64(200 - 2 * number)))
+            let start = last - 100 - 2 * Int64(number)
+            bench.watch(WatchCreateRequest(key: key, startRevision: start))
         }
         let changes = bench.collect().flatMap(\.changes)
-        #expect(bench.hub.laggingCount == 0 && changes == keys.map { "put \($0)@302" })
+        #expect(bench.hub.laggingCount == 0 && changes == keys.map { "put \($0)@\(last)" })
     }
 
     @Test func aKeyWithMoreChangesThanOneSearchFindsGetsThemAll() {
